@@ -179,6 +179,15 @@ def test_cancelled_run_ends_immediately(tmp_path: Path) -> None:
     assert time.monotonic() - started < 5
 
 
+def test_run_has_the_priority_of_its_caller(tmp_path: Path) -> None:
+    code = (
+        f"import os\nassert os.nice(0) == {os.nice(0)}\n"
+        "session = '/proc/self/autogroup'\nassert not os.path.exists(session) or 'nice 0' in open(session).read()"
+    )
+    finished = bubblewrap.probe().run(Run(bare(), (os.path.realpath(sys.executable), "-c", code), log=tmp_path / "log"))
+    assert finished.status == "done", finished.reason
+
+
 def test_log_is_streamed_during_the_run(tmp_path: Path) -> None:
     reports: list[tuple[float, str]] = []
     code = "import time\nfor i in range(4): print('line', i, flush=True); time.sleep(.6)"

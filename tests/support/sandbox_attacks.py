@@ -134,8 +134,7 @@ ATTACKS = {
     ),
     "other cores": Attack(
         "import os\ntry: os.sched_setaffinity(0, range(64))\nexcept PermissionError: pass\n"
-        "assert os.nice(0) >= 10\ntry: os.nice(-10)\nexcept PermissionError: pass\nelse: raise SystemExit('not nice')\n"
-        "session = '/proc/self/autogroup'\nassert not os.path.exists(session) or 'nice 19' in open(session).read()",
+        "try: os.nice(-10)\nexcept PermissionError: pass\nelse: raise SystemExit('not nice')",
         "done",
     ),
     "signal to its group": Attack(

@@ -1,8 +1,8 @@
 """The sandbox of Python environments: bubblewrap, from the system or from a wheel.
 
 Root needs no user namespace: bubblewrap sets up the mounts, then a prelude switches to an unused uid. An ordinary user
-needs one. Two preludes in Python start a program: the outer one sets priority and CPU cores, the inner one limits and
-uid.
+needs one. Two preludes in Python start a program: the outer one sets cgroup and CPU cores, the inner one limits and
+uid. A program has the priority of its caller: with a lower one, it would starve on a busy machine.
 """
 
 from __future__ import annotations
@@ -30,20 +30,14 @@ from polyshare.sandbox.uids import hand_over, nobodys_uid
 Mode = Literal["root", "user"]
 
 _OUTSIDE = """
-import os, sys, time
-nice, cores, group, fds, command = sys.argv[1], sys.argv[2], sys.argv[3], sys.argv[4], sys.argv[5:]
+import os, sys
+cores, group, fds, *command = sys.argv[1:]
 def write(path, text):
-    try:
-        with open(path, "w") as file: file.write(text)
-    except BlockingIOError:
-        time.sleep(0.1)
-        write(path, text)
+    with open(path, "w") as file: file.write(text)
 if group: write(group, "0")
-os.nice(int(nice))
 if cores: os.sched_setaffinity(0, {int(core) for core in cores.split(",")})
-for path, text in ("oom_score_adj", "1000"), ("autogroup", nice):  # the latter is the session's priority
-    try: write("/proc/self/" + path, text)
-    except OSError: pass
+try: write("/proc/self/oom_score_adj", "1000")
+except OSError: pass
 for fd in fds.split(","): os.set_inheritable(int(fd), True)
 os.execv(command[0], command)
 """
@@ -193,7 +187,7 @@ class Bubblewrap:
             prelude = [str(uid), str(run.limits.disk_bytes), str(tasks), str(alive), HOME]
             arguments += ["--", interpreter, "-I", "-S", "-c", _INSIDE, *prelude, *command]
             cores = ",".join(map(str, sorted(run.cores)))
-            outside = [sys.executable, "-I", "-S", "-c", _OUTSIDE, "19", cores, group.entry, ",".join(map(str, fds))]
+            outside = [sys.executable, "-I", "-S", "-c", _OUTSIDE, cores, group.entry, ",".join(map(str, fds))]
             process = subprocess.Popen(
                 [*outside, *arguments],
                 stdin=subprocess.DEVNULL,

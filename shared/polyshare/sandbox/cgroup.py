@@ -1,8 +1,7 @@
 """Gives each job its own cgroup v2, if one is delegated to us (systemd does so for services and user sessions).
 
-It limits memory, including kernel memory, and tasks of the whole job, and gives it the CPU time that other programs
-leave. Without it, only the supervisor's sampling enforces the limits. Rules: the kernel's
-Documentation/admin-guide/cgroup-v2.rst.
+It limits memory, including kernel memory, tasks and CPU time of the whole job. Without it, only the supervisor's
+sampling enforces the limits. Rules: the kernel's Documentation/admin-guide/cgroup-v2.rst.
 """
 
 from __future__ import annotations
@@ -98,7 +97,6 @@ class Cgroup:
             ("memory.swap.max", "0"),
             ("memory.oom.group", "1"),
             ("cpu.max", f"{limits.cpus * 100_000} 100000"),
-            ("cpu.weight", "1"),
         ):
             if (folder / name).exists():
                 (folder / name).write_text(value)

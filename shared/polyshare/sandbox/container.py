@@ -271,7 +271,7 @@ def _started(engine: Engine, limits: Limits, *, capped: bool) -> list[str]:
     if capped:
         # Higher than the supervisor's limit, so that the supervisor reports the reason.
         memory = str(limits.memory_bytes + limits.memory_bytes // 8)
-        arguments += ["--pids-limit", str(limits.most_tasks), "--cpus", str(limits.cpus), "--cpu-shares", "2"]
+        arguments += ["--pids-limit", str(limits.most_tasks), "--cpus", str(limits.cpus)]
         arguments += ["--memory", memory, "--memory-swap", memory]
     return arguments
 
