@@ -23,7 +23,7 @@ from polyshare.jobs.reporter import Reporter
 from polyshare.sandbox import environment, gpus
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Prepared, Run, Sandbox, never
+from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
 
 _ENTRY = ("path", "size", "digest", "parts")
 BUILDER = "urn:polyshare:runner:local:1"
@@ -158,6 +158,7 @@ class _Attempt:
         self._report = reporter
         self._stopped = stopped
         self._action = job.action
+        self._probed: Sandbox | None = None
         self._limits = Limits.from_json(document.get("limits") or {})
         self._layout = contract.Layout(place.work)
         self._log = log_path(place.work)
@@ -218,7 +219,7 @@ class _Attempt:
 
     def _train(self) -> dict[str, Any]:
         run = self.before().run
-        sandbox = self._place.sandbox(self._record.environment)
+        sandbox = self._sandbox(self._record.environment)
         self._report.stage("running")
         return self._after(self._execute(sandbox, run))
 
@@ -240,8 +241,7 @@ class _Attempt:
         chosen = dict(self._document.get("translate") or {})
         pinned = [str(self._record.environment), str(self._document.get("gate") or "")]
         options = pipeline.Options.from_json({name: value for name, value in chosen.items() if value is not None})
-        sandbox = self._place.sandbox("uv:")
-        self._record.sandbox, self._record.gaps = sandbox.name, sandbox.gaps
+        sandbox = self._sandbox("uv:")
         self._layout.make()
         channels = self._fetch()
         if "model" not in channels:
@@ -293,23 +293,35 @@ class _Attempt:
 
     def _prepare(self, reference: str) -> Prepared:
         self._report.stage("preparing")
-        try:
-            sandbox = self._place.sandbox(reference)
-        except Unavailable as error:
-            raise Stopped(error.message) from error  # a retry on this machine would fail too
+        self._sandbox(reference)
         prepared = self._ready(reference)
-        self._record.sandbox, self._record.gaps = sandbox.name, sandbox.gaps
         self._record.wheels = prepared.wheels
         return prepared
 
+    def _sandbox(self, reference: str) -> Sandbox:
+        """The job's sandbox, which is probed once. On an overloaded machine, the job waits."""
+        if self._probed is None:
+            try:
+                self._probed = self._place.sandbox(reference)
+                self._record.sandbox, self._record.gaps = self._probed.name, self._probed.gaps
+            except Overloaded as error:
+                self._report_waiting(error)
+                raise
+            except Unavailable as error:
+                raise Stopped(error.message) from error  # a retry on this machine would fail too
+        return self._probed
+
     def _ready(self, reference: str) -> Prepared:
-        """Prepare an environment. If it is unavailable, the job waits and its status shows the reason."""
+        """Prepare an environment. If it is unavailable, the job waits."""
         try:
             return self._place.prepare(reference, self._place.cache, self._report.say)
         except Unavailable as error:
-            self._report.stage("waiting")
-            self._report.say(f"waiting: {error.message}\n")
+            self._report_waiting(error)
             raise
+
+    def _report_waiting(self, error: Unavailable) -> None:
+        self._report.stage("waiting")
+        self._report.say(f"waiting: {error.message}\n")
 
     def _fetch(self) -> list[str]:
         self._report.stage("fetching")

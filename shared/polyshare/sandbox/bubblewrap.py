@@ -23,7 +23,7 @@ from polyshare.errors import PolyshareError, Unavailable
 from polyshare.sandbox import scratch, seccomp
 from polyshare.sandbox.cgroup import Cgroup
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, Finished, Mount, Prepared, Run, ignore_log, never
+from polyshare.sandbox.run import HOME, Finished, Mount, Overloaded, Prepared, Run, ignore_log, never
 from polyshare.sandbox.supervise import Watched, readable, supervise
 from polyshare.sandbox.uids import hand_over, nobodys_uid
 
@@ -74,7 +74,7 @@ except OSError as error: sys.exit(f"can't start {command[0]}: {error.strerror}")
 def probe() -> Bubblewrap:
     """The installed bubblewrap, if it can run a command with a job's full isolation.
 
-    Raises errors.Unavailable with the reason, and how to get a working one.
+    Raises errors.Unavailable with the reason, and how to get a working one; Overloaded if it may work later.
     """
     binary = find()
     if binary is None:
@@ -85,6 +85,8 @@ def probe() -> Bubblewrap:
     sandbox = Bubblewrap(binary, "root" if _is_real_root() else "user")
     try:
         sandbox.try_out()
+    except Overloaded:
+        raise
     except PolyshareError as error:
         raise Unavailable(
             f"no sandbox for Python environments works on this machine, so nothing is run. {binary}: {error.message}"
@@ -105,7 +107,11 @@ class Bubblewrap:
 
     @property
     def name(self) -> str:
-        version = subprocess.run([self.binary, "--version"], capture_output=True, text=True, timeout=10, check=False)
+        command = [str(self.binary), "--version"]
+        try:
+            version = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        except subprocess.TimeoutExpired as error:
+            raise Overloaded(f"{self.binary} did not answer within {error.timeout:.0f} s") from error
         return f"{version.stdout.strip()} as {self.mode}"
 
     @property
@@ -145,17 +151,22 @@ class Bubblewrap:
             killed = finished.status == "failed" and group.out_of_memory
             return finished.out_of_memory(run.limits) if killed else finished
 
-    def try_out(self) -> None:
-        """Run a trivial program with a job's full isolation; raises errors.Unavailable if that fails."""
+    def try_out(self, timeouts: tuple[float, ...] = (20, 60)) -> None:
+        """Run a trivial program with a job's full isolation. After a timeout (seconds), try again with the next one.
+
+        Raises errors.Unavailable if the program fails, Overloaded if it never finishes.
+        """
         with tempfile.TemporaryDirectory(prefix="polyshare-probe-") as folder:
             bare = Prepared("uv:probe", python_mounts(), sys.executable)
             program = "import os; assert os.getuid() != 0 and len(os.listdir('/proc/self/fd')) == 4"
-            log = Path(folder, "log")
-            limits = Limits(wall_seconds=20)
-            run = Run(bare, (os.path.realpath(sys.executable), "-I", "-S", "-c", program), limits=limits, log=log)
-            finished = self.run(run)
-            if finished.status != "done":
-                raise Unavailable(finished.reason)
+            command = (os.path.realpath(sys.executable), "-I", "-S", "-c", program)
+            for seconds in timeouts:
+                finished = self.run(Run(bare, command, limits=Limits(wall_seconds=seconds), log=Path(folder, "log")))
+                if finished.status == "done":
+                    return
+                if finished.status == "failed":
+                    raise Unavailable(finished.reason)
+        raise Overloaded(f"this machine is too busy for a test of the sandbox: {finished.reason}")
 
     def _start(
         self, run: Run, mounts: tuple[Mount, ...], uid: int, group: Cgroup, stack: ExitStack, folders: tuple[Path, ...]

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import Overloaded
 
 _NEEDED = ("memory", "pids")
 
@@ -61,7 +62,7 @@ class Cgroup:
 
     @staticmethod
     def usable() -> Path | None:
-        """Like `available`, but only if a process can really join a group there."""
+        """Like `available`, but only if a process can really join a group there. Raises Overloaded."""
         parent = Cgroup.available()
         if parent is None:
             return None
@@ -69,10 +70,13 @@ class Cgroup:
         try:
             folder.mkdir()
             enter = ["sh", "-c", 'echo 0 > "$0"', str(folder / "cgroup.procs")]
-            entered = subprocess.run(enter, stderr=subprocess.DEVNULL, timeout=10, check=False).returncode == 0
-        except (OSError, subprocess.TimeoutExpired):
+            entered = subprocess.run(enter, stderr=subprocess.DEVNULL, timeout=60, check=False).returncode == 0
+        except OSError:
             entered = False
-        _remove(folder)
+        except subprocess.TimeoutExpired as error:
+            raise Overloaded(f"joining a cgroup took more than {error.timeout:.0f} s") from error
+        finally:
+            _remove(folder)
         return parent if entered else None
 
     @staticmethod

@@ -18,7 +18,7 @@ from pathlib import Path
 from polyshare.errors import NotFound, Unavailable
 from polyshare.sandbox import scratch
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, NO_PROGRAM, Finished, Mount, Prepared, Run, ignore_log, never
+from polyshare.sandbox.run import HOME, NO_PROGRAM, Finished, Mount, Overloaded, Prepared, Run, ignore_log, never
 from polyshare.sandbox.supervise import Watched, supervise
 from polyshare.sandbox.uids import hand_over, nobodys_uid
 
@@ -33,7 +33,7 @@ Engine = tuple[str, ...]  # the program, and options for another runtime if the 
 def probe(owner: str = "none") -> Container:
     """The first engine that can run a container, preferably with limits.
 
-    Raises errors.Unavailable with the error of each, and how to get one.
+    Raises errors.Unavailable with the error of each, and how to get one; Overloaded if one did not answer.
     """
     found = _probe()
     if isinstance(found, Container):
@@ -222,6 +222,7 @@ def _find(engine: Engine, image: str) -> str | None:
 def _probe() -> Container | str:
     """The first working engine, or the errors. Takes a second, so it runs once per process."""
     errors = []
+    timeout: Overloaded | None = None
     for name in ("podman", "docker"):
         if shutil.which(name) is None:
             errors.append(f"{name} is not installed")
@@ -233,8 +234,13 @@ def _probe() -> Container | str:
             if len(engine) == 1 or shutil.which(engine[2]):
                 try:
                     return Container(engine, _try_out(engine, capped=capped), capped)
+                except Overloaded as error:  # no reason to run without caps
+                    timeout = error
+                    break
                 except Unavailable as error:
                     errors[-1] = f"{name}: {error.message}"
+    if timeout:
+        raise timeout  # not cached, so the next call tries again
     return "; ".join(errors)
 
 
@@ -287,4 +293,4 @@ def _call(engine: Engine, *arguments: str, seconds: float = _TIMEOUT) -> subproc
             check=False,
         )
     except subprocess.TimeoutExpired as error:
-        raise Unavailable(f"{engine[0]} {arguments[0]} did not answer within {seconds:.0f} s: is it hung?") from error
+        raise Overloaded(f"{engine[0]} {arguments[0]} did not answer within {seconds:.0f} s: is it hung?") from error

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, Protocol
 
+from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
 
 ENVIRONMENT = "/opt/polyshare/environment"  # the Python environment, in the sandbox
@@ -94,6 +95,10 @@ NO_PROGRAM = "An image needs a program `train` on its PATH that any user can run
 
 def ignore_log(_text: str) -> None:
     pass
+
+
+class Overloaded(Unavailable):
+    """The machine is too busy or too full to start a sandbox now. It may work later."""
 
 
 class Sandbox(Protocol):

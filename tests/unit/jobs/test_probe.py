@@ -1,0 +1,46 @@
+"""A probe of the sandbox on a machine that is slow for a while."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import httpx
+import pytest
+
+from polyshare.domain.assets import Action
+from polyshare.errors import Unavailable
+from polyshare.jobs.steps import Place, perform
+from polyshare.sandbox import bubblewrap, environment
+from polyshare.sandbox.run import Sandbox
+from tests.support.job_platform import Platform
+
+
+@pytest.fixture
+def hangs_once(tmp_path: Path) -> bubblewrap.Bubblewrap:
+    real, script = bubblewrap.probe(), tmp_path / "bwrap"
+    script.write_text(f'#!/bin/sh\n[ -e "$0.ran" ] || exec sleep 60 3> "$0.ran"\nexec {real.binary} "$@"\n')
+    script.chmod(0o755)
+    return replace(real, binary=script)
+
+
+def test_probe_that_times_out_is_repeated(hangs_once: bubblewrap.Bubblewrap) -> None:
+    hangs_once.try_out((2, 60))
+
+
+def test_job_waits_if_all_probes_time_out(
+    hangs_once: bubblewrap.Bubblewrap, platform: Platform, client: httpx.Client, place: Place
+) -> None:
+    timeouts = iter((2, 60))
+
+    def probe(_reference: str) -> Sandbox:
+        hangs_once.try_out((next(timeouts),))
+        return hangs_once
+
+    channels = {"train": {"d": b"1"}, "code": {"train.py": b"open('/opt/ml/model/m', 'w').write('1')"}}
+    job = platform.add(Action.TRAIN, channels, environment=environment.resolve("uv:sklearn"))
+    with pytest.raises(Unavailable, match="too busy"):
+        perform(job, client, replace(place, sandbox=probe))
+    assert platform.reports[job.id][-1][0] == "waiting"
+    perform(job, client, replace(place, sandbox=probe))
+    assert platform.completions[job.id]["outcome"] == "trained"
