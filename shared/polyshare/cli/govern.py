@@ -10,6 +10,7 @@ import click
 
 from polyshare.api import Grants
 from polyshare.cli.output import Output, echo, fields, following, next_page, style, table, when, with_json
+from polyshare.cli.units import read_seconds
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Conflict, printable
 
@@ -137,12 +138,12 @@ def _print(found: Grants) -> None:
 def _moment(text: str | None) -> float | None:
     if text is None:
         return None
-    span = re.fullmatch(r"(\d+)([hd])", text)
-    if span:
-        return time.time() + int(span[1]) * {"h": 3600, "d": 86_400}[span[2]]
+    is_ambiguous = re.fullmatch(r"[\d.:\s]+[mM]?", text.strip())  # a year, a time of day, or months
+    if not is_ambiguous and (seconds := read_seconds(text)) is not None:
+        return time.time() + seconds
     try:
         return datetime.fromisoformat(text).timestamp()
     except ValueError as error:
         raise click.BadParameter(
-            f"{text!r} is not a duration (12h, 30d) or a date (2027-01-31)", param_hint="--until"
+            f"{text!r} is not a duration (30min, 12h, 30d, 2w) or a date (2027-01-31)", param_hint="--until"
         ) from error

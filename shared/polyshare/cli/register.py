@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import json
 import re
+from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -12,10 +12,11 @@ import click
 
 from polyshare.api import InboxCredentials, Registered
 from polyshare.cli.output import Output, echo, echo_json, fields, following, heading, label, style, when, with_json
+from polyshare.cli.units import read_bytes, read_seconds
 from polyshare.domain.assets import Visibility
-
-_UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
-_SIZES = {"": 1, "K": 2**10, "M": 2**20, "G": 2**30, "T": 2**40}
+from polyshare.domain.metadata import Scalar
+from polyshare.domain.values import read_metadata, read_pairs, read_parameter
+from polyshare.errors import Invalid
 
 _PATH = click.Path(exists=True, path_type=Path)
 
@@ -31,7 +32,7 @@ _FILES = _Files(exists=True, path_type=Path)
 _NAME = click.option("--name", help="Name or org/name. An existing name gets a new version.")
 _ORGANISATION = click.option("--organisation", metavar="ORG", help="Owner, if you belong to several organisations.")
 _META = click.option(
-    "--meta", "metadata", multiple=True, metavar="KEY=VALUE", help="Metadata field; the value is JSON or text."
+    "--meta", "metadata", multiple=True, metavar="KEY=VALUE", help="Metadata field: a number, true, false or text."
 )
 _SIGN = click.option(
     "--sign", type=_PATH, metavar="KEY", help="Sign with this Ed25519 SSH key; for one in an agent, its .pub file."
@@ -109,15 +110,19 @@ def model() -> None:
 @click.option("--source", type=_PATH, help="Folder or file with training code, if the environment accepts it.")
 @click.option("--program", help="File of the source to run.  [default: train.py]")
 @click.option(
-    "--param", "parameters", multiple=True, metavar="KEY=VALUE", help="Hyperparameter; the value is JSON or text."
+    "--param",
+    "parameters",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Hyperparameter, such as 1e-3, None, (8,4) or text.",
 )
 @_NAME
 @_ORGANISATION
 @_META
 @_VISIBILITY
 @_SIGN
-@click.option("--time", "limit", metavar="30m", help="Time limit: a number with s, m, h or d.")
-@click.option("--memory", metavar="2G", help="Memory limit: a number with K, M, G or T.")
+@click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
+@click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
 @click.option("--disk", metavar="4G", help="Limit of the training's files, including the model.")
 @click.option("--cpus", type=click.IntRange(1), help="CPU cores.")
 @click.option("--gpus", type=click.IntRange(0), help="GPUs, which no other job uses meanwhile.")
@@ -152,11 +157,11 @@ def add_model(
 ) -> int | None:
     """Register a model and train it."""
     seconds = duration(limit)
-    values, hyperparameters = pairs(metadata, "--meta"), pairs(parameters, "--param")
+    values, hyperparameters = pairs(metadata, "--meta"), pairs(parameters, "--param", _parameter)
     with out.client() as client:
         registered = client.add_model(
             dataset=dataset,
-            inputs={channel: str(ref) for channel, ref in pairs(inputs, "--input").items()},
+            inputs=pairs(inputs, "--input", str.strip),
             image=image,
             like=like,
             source=source,
@@ -255,45 +260,40 @@ def credentials(out: Output, organisation: str | None, process: bool) -> None:
         out.answer(found, lambda: _print_credentials(found))
 
 
-def pairs(arguments: tuple[str, ...], option: str) -> dict[str, Any]:
-    """Read KEY=VALUE options. Values that are valid JSON are parsed; others are text."""
-    read: dict[str, Any] = {}
-    for pair in arguments:
-        key, equals, text = pair.partition("=")
-        if not equals or not key:
-            raise click.BadParameter(f"{pair!r} is not KEY=VALUE", param_hint=option)
-        if key in read:
-            raise click.BadParameter(f"{key!r} is given twice", param_hint=option)
-        try:
-            read[key] = json.loads(text, parse_constant=lambda word: word)
-        except ValueError:
-            read[key] = text
-    return read
+def pairs(arguments: tuple[str, ...], option: str, read: Callable[[str], Scalar] = read_metadata) -> dict[str, Any]:
+    """Read KEY=VALUE options."""
+    try:
+        return read_pairs(arguments, read)
+    except Invalid as error:
+        raise click.BadParameter(error.message, param_hint=option) from error
 
 
 def duration(limit: str | None) -> int | None:
     """Parse --time, in seconds."""
-    return _measure(limit, _UNITS, "--time")
+    if limit is None:
+        return None
+    if (found := read_seconds(limit)) is None:
+        raise click.BadParameter(f"{limit!r} is not a duration such as 90s, 30min, 1.5h or 2d", param_hint="--time")
+    return found
 
 
 def size(text: str | None, option: str = "--memory") -> int | None:
     """Parse an option in bytes."""
-    found = _measure(text, _SIZES, option)
-    if found is not None and found < 64 * _SIZES["M"]:
+    if text is None:
+        return None
+    if (found := read_bytes(text)) is None:
+        raise click.BadParameter(f"{text!r} is not a size such as 512M, 1.5GB or 2Gi", param_hint=option)
+    if found < 64 * 2**20:
         raise click.BadParameter(f"{text!r} is too small: the smallest limit is 64M", param_hint=option)
     return found
 
 
-def _measure(text: str | None, units: dict[str, int], option: str) -> int | None:
-    if text is None:
-        return None
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([A-Za-z]?)(?:i?B)?", text)
-    unit = (found[2].upper() if "K" in units else found[2].lower()) if found else ""
-    if found is None or unit not in units:
-        raise click.BadParameter(
-            f"{text!r} is not a number with a unit of {', '.join(filter(None, units))}", param_hint=option
-        )
-    return int(float(found[1]) * units[unit])
+def _parameter(text: str) -> Scalar:
+    """Read a parameter, with a note if a number looks like a version or a commit."""
+    value = read_parameter(text)
+    if isinstance(value, float) and re.fullmatch(r"[1-9]\d*\.\d+0|\d{3,}e\d+", text):
+        echo(f"--param: {text} is read as the number {value}; for text, write 'KEY=\"{text}\"'", err=True)
+    return value
 
 
 def _print(registered: Registered, then: str | None = None) -> None:

@@ -31,7 +31,7 @@ SCHEMA = 1
 FEWEST_LEAVES = 16  # padding hides the number of fields
 MOST_FIELDS = 256
 LONGEST_VALUE = 16_384  # bytes of RFC 8785
-_SAFE = 2**53
+MAX_NUMBER = 2**53  # exclusive; JSON parsers round larger integers
 
 
 def keccak256(data: bytes) -> bytes:
@@ -57,17 +57,17 @@ def check_fields(fields: Mapping[str, object]) -> dict[str, Scalar]:
         if isinstance(value, bool) or value is None or isinstance(value, str):
             checked[name] = value
         elif isinstance(value, int):
-            if abs(value) >= _SAFE:
+            if abs(value) >= MAX_NUMBER:
                 raise Invalid(f"metadata field {name!r} is beyond ±2^53, the limit of JSON numbers: write it as text")
             checked[name] = value
         elif isinstance(value, float):
             if value != value or value in (float("inf"), float("-inf")):
                 raise Invalid(f"metadata field {name!r} is not a finite number: write it as text")
-            if value.is_integer() and abs(value) >= _SAFE:
+            if value.is_integer() and abs(value) >= MAX_NUMBER:
                 raise Invalid(f"metadata field {name!r} is beyond ±2^53: write it as text")
             checked[name] = value
         else:
-            raise Invalid(f"metadata field {name!r} is nested: metadata must be flat")
+            raise Invalid(f"metadata field {name!r} is nested: it must be flat, so write it as text")
         try:
             encoded = rfc8785.dumps(checked[name])
         except (rfc8785.CanonicalizationError, UnicodeError) as error:

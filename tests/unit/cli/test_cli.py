@@ -18,7 +18,7 @@ from polyshare.api import Status
 from polyshare.cli import _missing_extra, main, polyshare
 from polyshare.cli.follow import follow_asset
 from polyshare.cli.output import Output
-from polyshare.cli.register import _SIZES, _UNITS, _measure, pairs
+from polyshare.cli.register import pairs
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
 from tests.support.paths import ROOT
@@ -63,6 +63,7 @@ def test_every_command_has_json_and_help(name: str, command: click.Command, caps
         ["model", "add", "--dataset", "d", "--image", "i", "--param", "a=1", "--param", "a=2"],
         ["translate", "m", "--opset", "99"],
         ["share", "a", "b", "--until", "never"],
+        ["share", "a", "b", "--until", "6m"],
         ["list", "--limit", "0"],
     ],
 )
@@ -166,20 +167,6 @@ def test_metadata_values_are_parsed_as_json_if_valid() -> None:
         "h": "x=y",
         "i": "NaN",
     }
-
-
-@pytest.mark.parametrize(
-    ("text", "units", "value"),
-    [
-        ("90", _UNITS, 90),
-        ("30m", _UNITS, 1800),
-        ("1.5h", _UNITS, 5400),
-        ("2G", _SIZES, 2**31),
-        ("512MiB", _SIZES, 2**29),
-    ],
-)
-def test_durations_and_sizes_accept_units(text: str, units: dict[str, int], value: int) -> None:
-    assert _measure(text, units, "--x") == value
 
 
 @pytest.mark.parametrize("command", [["status", "x"], ["verify", str(ROOT / "examples" / "digits"), "--offline"]])

@@ -1,0 +1,31 @@
+"""Durations and sizes in options."""
+
+from __future__ import annotations
+
+import re
+
+_AMOUNT = r"(\d{1,18}(?:\.\d+)?|\.\d+)\s*"
+_SECONDS = {
+    **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), 1),
+    **dict.fromkeys(("m", "min", "mins", "minute", "minutes"), 60),
+    **dict.fromkeys(("h", "hr", "hrs", "hour", "hours"), 3600),
+    **dict.fromkeys(("d", "day", "days"), 86_400),
+    **dict.fromkeys(("w", "week", "weeks"), 604_800),
+}
+
+
+def read_seconds(text: str) -> int | None:
+    """Read 90, 30min, 1h30m or 01:30:00. None if it is no duration."""
+    text = re.sub(r"^(\d+):([0-5]\d):([0-5]\d)$", r"\1h\2m\3s", text.strip().lower())
+    if re.fullmatch(_AMOUNT, text):
+        return int(float(text))
+    part = rf"{_AMOUNT}({'|'.join(_SECONDS)})(?![a-z])\s*"
+    if not re.fullmatch(f"(?:{part})+", text):
+        return None
+    return int(sum(float(amount) * _SECONDS[unit] for amount, unit in re.findall(part, text)))
+
+
+def read_bytes(text: str) -> int | None:
+    """Read 2G, 2gb, 2Gi or 2 GiB, which are all 2^31. None if it is no size."""
+    found = re.fullmatch(rf"{_AMOUNT}(?:([kmgt])i?)?b?", text.strip().lower())
+    return int(float(found[1]) * 1024 ** "bkmgt".index(found[2] or "b")) if found else None
