@@ -14,6 +14,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 
 from polyshare.domain import decoding
 from polyshare.domain.assets import Visibility
+from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.metadata import Field, Metadata, check_fields, verify_field
 from polyshare.domain.tables import table
 from polyshare.errors import Invalid
@@ -110,7 +111,7 @@ class RegisterModel(Registration, kw_only=True):
     """Whether to translate the trained model to ONNX."""
 
 
-class Translate(Request):
+class Translate(Request, omit_defaults=True):
     """`example` is a dataset with rows like those that the model is used on. The default is the model's own dataset.
 
     `dtype` is the type of floating-point inputs. The default is the type in which the model computes.
@@ -121,6 +122,12 @@ class Translate(Request):
     opset: Annotated[int, Meta(ge=9, le=26)] | None = None
     dtype: Literal["float32", "float64"] | None = None
     allow_revoked: bool = False
+    seconds: Annotated[int, Meta(ge=1, le=604_800)] | None = None
+    """Time limit of each run of the translation."""
+    memory: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
+    """Memory limit of each run, in bytes."""
+    disk: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
+    """Limit of the files of each run, in bytes."""
 
 
 class Shown(Struct):
@@ -294,13 +301,15 @@ class Status(Shown, kw_only=True):
     log_tail: str
     metrics: dict[str, float] = {}
     """The newest values that the job printed."""
+    non_finite_metrics: dict[str, str] = {}
+    """Those of them that are nan, inf or -inf."""
     translation: Id | None
     """The newest translation of a model."""
     cursor: int
     """Pass it as `since` to wait for the next change."""
 
     def to_row(self) -> dict[str, Any]:
-        return super().to_row() | {"log_tail": self.log_tail[-300:]}
+        return super().to_row() | {"log_tail": self.log_tail[-300:], "metrics": self.metrics | self.non_finite_metrics}
 
 
 class QueuedJob(Struct):
@@ -430,7 +439,13 @@ class Listed(Shown, kw_only=True):
     translation_of: str | None = None
     """org/name@version of a translation's model, if the caller can read it."""
     fields: dict[str, Any] = {}
-    """The metadata fields that the request names."""
+    """The metadata fields, metrics and parameters that the request names."""
+    validation_scores: list[str] = []
+    """The names in `fields` that have the value of the metric validation_NAME, because there is no test score."""
+
+    def labelled_fields(self) -> dict[str, Any]:
+        """`fields` for display, with a label on each validation score."""
+        return self.fields | {name: f"{self.fields.get(name)} (validation)" for name in self.validation_scores}
 
 
 class Listing(Struct):
@@ -438,7 +453,7 @@ class Listing(Struct):
     cursor: str | None
 
     def _repr_html_(self) -> str:
-        return table([asset.to_row() | asset.fields for asset in self.assets])
+        return table([asset.to_row() | asset.labelled_fields() for asset in self.assets])
 
 
 class DisclosedField(Struct):
@@ -821,6 +836,9 @@ class JobDocument(Struct, kw_only=True):
     program: str | None = None
     parameters: dict[str, Any] = {}
     limits: dict[str, int] = {}
+    estimates: dict[str, int] = {}
+    """Limits that suit the inputs. The runner fits those that are not in `limits` to its machine, up to `maxima`."""
+    maxima: dict[str, int] = {}
     inputs: dict[str, str] = {}
     """Digests of the inputs, by role, for the run record."""
     channels: dict[str, list[dict[str, Any]]] = {}
@@ -855,12 +873,14 @@ def decode(body: bytes, kind: type[Any]) -> Any:
     if sum(map(body.count, (b",", b"[", b"{"))) > MOST_VALUES:
         raise TooLarge(f"the body has more than {MOST_VALUES} values")
     try:
+        body = utf8(body)
         value = decoding.decode(body or b"{}", kind)
         json.loads(body or b"{}", object_pairs_hook=_unique, parse_int=len, parse_float=len)
         if b"\\u0000" in body and _has_nul(msgspec.to_builtins(value)):
             raise ValueError("it contains a NUL character (\\u0000)")
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        raise Invalid(f"the body is not a valid {getattr(kind, '__name__', 'request')}: {error}") from error
+        name = getattr(kind, "__name__", "request")
+        raise Invalid(f"the body is not a valid {name}: {json_problem(error, body)}") from error
     return value
 
 

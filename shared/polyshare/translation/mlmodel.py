@@ -7,10 +7,10 @@ from typing import Any
 import msgspec
 
 from polyshare.domain import decoding
+from polyshare.domain.documents import yaml_mapping
 from polyshare.errors import Invalid
 
 NAME = "MLmodel"
-MAX_BYTES, MAX_DEPTH = 128 * 1024, 20  # parsing YAML is slow, and slower the deeper it is nested
 
 # flavor → the framework that translates it, and the fields that may name its file or folder
 FLAVORS: dict[str, tuple[str, tuple[str, ...]]] = {
@@ -68,24 +68,10 @@ def read(data: bytes) -> dict[str, Any]:
 
 
 def _document(data: bytes) -> dict[Any, Any]:
-    import yaml  # slow, and few models have such a file
-
     try:
-        if len(data) > MAX_BYTES:
-            raise ValueError(f"it is over {MAX_BYTES} bytes")
-        depth = 0
-        for event in yaml.parse(data, yaml.SafeLoader):
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if depth > MAX_DEPTH:
-                raise ValueError(f"it nests more than {MAX_DEPTH} deep")
-            if isinstance(event, yaml.AliasEvent):  # MLflow writes none, and they can expand beyond all memory
-                raise ValueError("it has aliases")
-        document = yaml.safe_load(data)
-        if not isinstance(document, dict):
-            raise ValueError("it is not a mapping")
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise Invalid(f"the model's MLmodel file can't be read: {' '.join(str(error).split())[:300]}") from error
-    return document
+        return yaml_mapping(data, typed=True)
+    except ValueError as error:
+        raise Invalid(f"the model's MLmodel file can't be read: {error}") from error
 
 
 def _inputs(text: Any) -> list[dict[str, Any]]:

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from polyshare.domain import decoding
+from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
 from polyshare.translation import mlmodel
@@ -178,10 +179,11 @@ def _signature(folder: Path) -> Signature:
     try:
         if len(data) > _MAX_SIGNATURE:
             raise ValueError(f"it is over {_MAX_SIGNATURE} bytes")
+        data = utf8(data)
         stated = mlmodel.read(data) if name == mlmodel.NAME else decoding.decode(data, dict[str, Any])
         return decoding.convert({**stated, "stated": stated, "source": name}, Signature)
     except (ValueError, RecursionError) as error:  # msgspec's errors are ValueErrors
-        raise Invalid(f"the model's {name} can't be read: {error}") from error
+        raise Invalid(f"the model's {name} can't be read: {json_problem(error, data)}") from error
 
 
 def _booster(package: str, format: str) -> Translator:

@@ -28,7 +28,7 @@ _SCHEMAS = "#/components/schemas/"
 _REFERENCE = {"type": "string", "minLength": 1, "maxLength": 200}
 _ORGANISATION = {"type": "string", "pattern": api.NAME}
 _CURSOR = {"type": "string", "minLength": 1}
-_FIELD = "[A-Za-z0-9_ .-]{1,100}"
+_FIELD = " *[A-Za-z0-9_.-][A-Za-z0-9_ .-]{0,99}"
 _PARAMETERS: dict[str, tuple[dict[str, Any], str]] = {
     "ref": (_REFERENCE, "UUID, org/name or org/name@version, as one segment: its slash is written %2F"),
     "id": (_REFERENCE, "UUID of the asset, or of the caller's own upload"),
@@ -47,7 +47,7 @@ _PARAMETERS: dict[str, tuple[dict[str, Any], str]] = {
     "q": ({"type": "string", "minLength": 1, "maxLength": 100}, "part of the name"),
     "where": (
         {"type": "string", "pattern": f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"},
-        "conditions on metadata and metrics, such as accuracy>0.9; comma-separated",
+        "conditions on metadata, metrics and parameters, such as accuracy>0.9; comma-separated",
     ),
     "sha256": ({"type": "string", "pattern": "^[0-9a-f]{64}$"}, "SHA-256 of one of the files"),
     "sort": ({"type": "string", "pattern": f"^{_FIELD}(:asc)?$"}, "a number in the metadata; the largest comes first"),

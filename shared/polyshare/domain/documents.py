@@ -1,0 +1,67 @@
+"""Small documents as editors save them: character sets, and YAML within limits."""
+
+from __future__ import annotations
+
+import codecs
+import re
+from typing import Any
+
+MAX_YAML_BYTES, _MAX_DEPTH = 128 * 1024, 20  # parsing YAML is slow, and slower the deeper it is nested
+_MARKS = {
+    "utf-8-sig": (codecs.BOM_UTF8,),
+    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # the first begins like a mark of UTF-16
+    "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
+}
+
+
+def utf8(data: bytes) -> bytes:
+    """A document in UTF-8 without a byte order mark. Raises ValueError if it is not Unicode."""
+    try:
+        return data if data.isascii() else data.decode(_encoding(data)).encode()
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        raise ValueError(f"line {line} has an unknown character set: save it as UTF-8") from error
+
+
+def json_problem(error: Exception, data: bytes) -> str:
+    """A decoder's error, with the line and the usual causes if it is one of syntax."""
+    found = re.fullmatch(r"JSON is malformed: .*\(byte (\d+)\)", str(error))
+    if found is None:
+        return str(error)
+    line = data.count(b"\n", 0, int(found[1])) + 1
+    return f"{error} in line {line}; JSON has no comments, code fences, single quotes or NaN"
+
+
+def prose(data: bytes) -> str:
+    """The text of a document that may be cut off. One without any UTF-8 character is in Windows-1252."""
+    text = codecs.getincrementaldecoder(_encoding(data))("replace").decode(data)
+    if _encoding(data) == "utf-8" and "\ufffd" in text and data.decode(errors="ignore").isascii():
+        text = data.decode("cp1252", "replace")
+    return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def yaml_mapping(data: bytes, *, typed: bool) -> dict[Any, Any]:
+    """Parse YAML. Unless `typed`, all values are text, also 1.10 and the language `no`. Raises ValueError."""
+    import yaml  # slow, and few assets need it
+
+    loader: Any = yaml.SafeLoader if typed else getattr(yaml, "CBaseLoader", yaml.BaseLoader)
+    if len(data) > MAX_YAML_BYTES:
+        raise ValueError(f"it is over {MAX_YAML_BYTES} bytes")
+    try:
+        depth = 0
+        for event in yaml.parse(data, loader):
+            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+            if depth > _MAX_DEPTH:
+                raise ValueError(f"it nests more than {_MAX_DEPTH} deep")
+            if isinstance(event, yaml.AliasEvent):  # they can expand beyond all memory
+                raise ValueError("it has aliases")
+        document = yaml.load(data, loader)  # noqa: S506 (both loaders are safe)
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        raise ValueError(" ".join(str(error).replace('in "<byte string>",', "in").split())[:300]) from error
+    if not isinstance(document, dict):
+        raise ValueError("it is not a mapping")
+    return document
+
+
+def _encoding(data: bytes) -> str:
+    return next((name for name, marks in _MARKS.items() if data.startswith(marks)), "utf-8")
