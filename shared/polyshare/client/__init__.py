@@ -29,6 +29,7 @@ from polyshare.client.notebook import default_progress
 from polyshare.client.profile import Profile as Profile
 from polyshare.domain.assets import Kind, Reference, Visibility
 from polyshare.domain.training_log import read_metrics
+from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.ports import Log, Validators
 from polyshare.settings import function_url
@@ -97,10 +98,11 @@ class Client:
         progress = progress or default_progress()
         with origin.local(path, progress) as (found, fields):
             sources = folder.hash_sources(found, progress)
+            fields = _with_card({**fields, **(metadata or {})}, sources, progress)
             if split is not None:
                 sources = folder.split(sources, split)
             owner, short = self._owner(name, organisation)
-            fields = _signed("dataset", owner, short, {**fields, **(metadata or {})}, lambda: _root(sources), sign)
+            fields = _signed("dataset", owner, short, fields, lambda: _root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterDataset(
                 organisation=owner,
@@ -137,7 +139,7 @@ class Client:
             owner, short = self._owner(name, organisation)
             if framework := framework_of(found):
                 fields["framework"] = framework
-            fields = {**fields, **(metadata or {})}
+            fields = _with_card({**fields, **(metadata or {})}, sources, progress)
             fields = _signed("imported_model", owner, short, fields, lambda: _root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterImportedModel(
@@ -179,7 +181,7 @@ class Client:
 
         `inputs` has datasets, and models to start from, by channel. `memory` and `disk` are in bytes. `like` is a model
         whose inputs, image, code, parameters and limits are used where none are given here; without a `name`, the new
-        model is its next version. `sign` is as for `add_dataset`.
+        model is its next version. `sign` is as for `add_dataset`. A list or tuple in `parameters` becomes JSON text.
 
         client.add_model(like="acme/digits", parameters={"max_iter": 500})
         """
@@ -216,7 +218,7 @@ class Client:
             raise Invalid("a training needs an image, such as uv:sklearn")
         owner, short = self._owner(name, organisation)
         request = api.RegisterModel(
-            **{**known, "parameters": known["parameters"] | dict(parameters or {})},
+            **{**known, "parameters": known["parameters"] | flat_parameters(parameters or {})},
             organisation=owner,
             name=short,
             metadata=dict(metadata or {}),
@@ -313,7 +315,7 @@ class Client:
             return "\n".join(path.read_text("utf-8", "replace") for path in sorted(Path(folder).glob("*.log")))
 
     def metrics(self, ref: str) -> Sequence[dict[str, float]]:
-        """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]."""
+        """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]. They can be NaN."""
         return tuple(read_metrics(self.log(ref)))
 
     def document(self, ref: str) -> api.AssetDocument:
@@ -640,6 +642,16 @@ class Client:
                 raise Misconfigured(f"the name has organisation {owner!r}, but organisation is {organisation!r}")
             return owner, name
         return organisation or self.profile.organisation, name
+
+
+def _with_card(metadata: Mapping[str, Any], sources: Sequence[Source], progress: Progress) -> dict[str, Any]:
+    """The metadata with the fields of README.md. The registry can't add them to signed metadata."""
+    from polyshare.domain.card import CARD_NAMES, Card
+
+    card = Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
+    if card.problem:
+        progress.note(card.problem)
+    return {**metadata, **card.metadata(metadata)}
 
 
 def _signed(

@@ -20,6 +20,7 @@ import rfc8785
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.client import Client
+from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card, field_name
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Invalid, Misconfigured
@@ -29,6 +30,22 @@ from polyshare.verify.document import DOCUMENT
 SIGNED = ("model-signing", "provenance")
 _GIT = (".git", ".github", ".gitattributes", ".gitignore")  # model-signing never reads them
 _PAYLOAD = "application/vnd.in-toto+json"
+_MEDIA_TYPES = {  # the same on every machine: Python lacks them, or asks the operating system
+    ".csv": "text/csv",
+    ".md": "text/markdown",
+    ".parquet": "application/x-parquet",  # this and the next are the names that mlcroissant reads
+    **dict.fromkeys((".jsonl", ".ndjson"), "application/jsonlines"),
+    **dict.fromkeys((".arrow", ".feather"), "application/vnd.apache.arrow.file"),
+    **dict.fromkeys((".yaml", ".yml"), "application/yaml"),
+    **dict.fromkeys((".gz", ".tgz"), "application/gzip"),
+    ".bz2": "application/x-bzip2",
+    ".xz": "application/x-xz",
+    ".zst": "application/zstd",
+    ".zip": "application/zip",
+    ".xlsx": "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
+    ".webp": "image/webp",
+    ".flac": "audio/flac",
+}
 
 
 def export(client: Client, ref: str, form: str, key: Path | None = None) -> bytes:
@@ -148,7 +165,11 @@ def _croissant(client: Client, document: AssetDocument) -> Mapping[str, Any]:
     """Croissant metadata of a dataset, with URLs that any HTTP client can read if it is public."""
     if document.kind != "dataset":
         raise Conflict(f"{document.id} is a {document.kind.replace('_', ' ')}: Croissant describes datasets")
-    fields = _fields(document)
+    fields = {field_name(name): value for name, value in _fields(document).items()}
+    listed = list(client.files(document))
+    if card := next((file for file in listed if file.path in CARD_NAMES), None):  # older assets lack its fields
+        with client.open(document, card) as opened:
+            fields |= Card.read(opened.read(MAX_CARD_BYTES)).metadata(fields)
     name = f"{document.organisation}/{document.name or document.id}"
     url = f"{function_url(client.profile.url, 'hf').rstrip('/')}/datasets/{name}"
     commit = document.address.removeprefix("0x")
@@ -159,10 +180,10 @@ def _croissant(client: Client, document: AssetDocument) -> Mapping[str, Any]:
             "name": file.path,
             "contentUrl": f"{url}/resolve/{commit}/{quote(file.path)}",
             "contentSize": f"{file.size} B",
-            "encodingFormat": mimetypes.guess_type(file.path)[0] or "application/octet-stream",
+            "encodingFormat": _media_type(file.path),
             "sha256": file.sha256,
         }
-        for file in client.files(document)
+        for file in listed
     ]
     return {
         "@context": _CROISSANT,
@@ -170,13 +191,20 @@ def _croissant(client: Client, document: AssetDocument) -> Mapping[str, Any]:
         "conformsTo": "http://mlcommons.org/croissant/1.0",
         "name": document.name or document.id,
         "description": str(fields.get("description") or f"{name}, version {document.version or 1}"),
-        "license": str(fields.get("licence") or fields.get("license") or "unknown"),
+        "license": str(fields.get("licence") or "unknown"),
+        **({"keywords": re.split(", *", str(fields["tags"]))} if fields.get("tags") else {}),
         "url": url,
         "version": f"{document.version or 1}.0.0",
         "datePublished": _time(document),
         "identifier": document.address,
         "distribution": files,
     }
+
+
+def _media_type(path: str) -> str:
+    """The type of a file's own bytes: that of a.csv.gz is gzip."""
+    suffix = PurePosixPath(path).suffix.lower()
+    return _MEDIA_TYPES.get(suffix) or mimetypes.guess_type(f"file{suffix}")[0] or "application/octet-stream"
 
 
 def _mlmodel(client: Client, document: AssetDocument) -> str:

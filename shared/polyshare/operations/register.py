@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from hashlib import sha256
 from typing import Any
 
+import msgspec
 import rfc8785
 import sqlalchemy as sa
 
@@ -32,6 +33,7 @@ from polyshare.errors import Conflict, Erased, NotFound
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import UNACKNOWLEDGED, organisation_of
+from polyshare.operations.card import uploaded_card
 from polyshare.operations.documents import links_of, registration_document
 from polyshare.operations.reserve import is_reserved
 from polyshare.operations.uploads import (
@@ -45,6 +47,7 @@ from polyshare.operations.uploads import (
     sign_first,
 )
 from polyshare.telemetry.tracing import traceparent
+from polyshare.verify import signature
 
 _CHECK_SECONDS = 20.0  # in one request
 
@@ -130,6 +133,7 @@ def freeze(
     also: Callable[[sa.Connection], None] = lambda connection: None,
 ) -> Asset:
     """Fix the record and with it the contract's address. `also` runs in the same transaction."""
+    card = uploaded_card(ports, stored)
     with ports.catalogue.transaction() as connection:
         row = lock_asset(connection, asset)
         assert row is not None
@@ -139,8 +143,10 @@ def freeze(
             lock(connection, f"name {row.organisation}/{row.name}")
         own = prefix(row.organisation, asset)  # in packs of this upload
         _check_reused(connection, asset, {path: key for path, key in reused.items() if not key.startswith(own)})
+        if row.request is None and signature.FIELD not in row.fields:  # a signature covers all metadata
+            row = msgspec.structs.replace(row, fields={**row.fields, **card.metadata(row.fields)})
         frozen = _frozen(connection, ports, row, contents)
-        move_asset(connection, asset, State.REGISTERING, **frozen)
+        move_asset(connection, asset, State.REGISTERING, fields=row.fields, **frozen)
         write_files(connection, asset, _part_of(row), stored)
         search.index(connection, asset, row.fields)
         close(connection, asset)

@@ -20,11 +20,12 @@ from polyshare.errors import Invalid, Mismatch, NotFound
 from polyshare.operations.fetch_asset import read_file
 from polyshare.verify.document import files_of, signed_by
 from polyshare.verify.signature import fingerprint
+from polyshare.web.pages.card import card_html
 
 IMAGES = {"png": "image/png", "jpg": "image/jpeg", "jpeg": "image/jpeg", "gif": "image/gif", "webp": "image/webp"}
 SOUNDS = {"wav": "audio/wav", "mp3": "audio/mpeg", "ogg": "audio/ogg", "flac": "audio/flac"}
 LARGEST_SHOWN = 5 * 1024 * 1024  # bytes of an image or a sound
-_CARD, _TABLE, _LOG, _LIST = 32 * 1024, 64 * 1024, 2 * 1024 * 1024, 1024 * 1024  # bytes that are read
+_TABLE, _LOG, _LIST = 64 * 1024, 2 * 1024 * 1024, 1024 * 1024  # bytes that are read
 _ROWS, _COLUMNS, _CELL, _MEDIA = 8, 20, 60, 8
 _WIDTH, _HEIGHT = 600, 160
 
@@ -47,13 +48,12 @@ class Curve:
     points: str
     first: float
     last: float
+    non_finite: int  # steps with NaN or infinity, which have no point
 
 
 def preview(ports: Ports, caller: Caller, document: AssetDocument) -> Preview:
     listed = _sizes(ports, caller, document)
-    card = ""
-    if "README.md" in listed:
-        card = markdown(read_file(ports, caller, document.id, "README.md", limit=_CARD).decode("utf-8", "replace"))
+    card = card_html(ports, caller, document.id, listed)
     rows = _table(ports, caller, document, listed, _COLUMNS)
     small = [path for path, size in listed.items() if size <= LARGEST_SHOWN]
     images, sounds = ([path for path in small if _ending(path) in kinds][:_MEDIA] for kinds in (IMAGES, SOUNDS))
@@ -94,13 +94,6 @@ def media_type(path: str) -> str:
     return found
 
 
-def markdown(text: str) -> str:
-    """HTML of a Markdown text, without any HTML or unsafe links that it contains."""
-    from markdown_it import MarkdownIt
-
-    return str(MarkdownIt("commonmark", {"html": False}).enable("table").disable("image").render(text))
-
-
 def generations(family: Sequence[Relative], address: str) -> list[list[Relative]]:
     """An asset's ancestors by distance, the farthest first, then the asset itself."""
     known = {relative.address: relative for relative in family}
@@ -125,7 +118,11 @@ def curves(ports: Ports, caller: Caller, asset: str, log: str, *, finished: bool
         for name, value in step.items():
             if name not in ("epoch", "step", "iteration"):
                 values.setdefault(name, []).append(value)
-    return [Curve(name, _points(found), found[0], found[-1]) for name, found in values.items() if len(found) > 1][:12]
+    return [
+        Curve(name, _points(found), found[0], found[-1], sum(not math.isfinite(value) for value in found))
+        for name, found in values.items()
+        if len(found) > 1
+    ][:12]
 
 
 def signer(document: AssetDocument) -> str | None:
@@ -153,12 +150,14 @@ def agreement(ports: Ports, caller: Caller, document: AssetDocument) -> Mapping[
 
 
 def _points(values: Sequence[float]) -> str:
-    lowest, highest = min(values), max(values)
+    finite = list(filter(math.isfinite, values)) or [0.0]
+    lowest, highest = min(finite), max(finite)
     span, last = (highest - lowest) or 1.0, len(values) - 1
     every = max(1, len(values) // 500)
     return " ".join(
         f"{index / last * _WIDTH:.1f},{_HEIGHT - (values[index] - lowest) / span * _HEIGHT:.1f}"
         for index in range(0, len(values), every)
+        if math.isfinite(values[index])
     )
 
 
