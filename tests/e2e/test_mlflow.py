@@ -49,8 +49,8 @@ class Times(mlflow.pyfunc.PythonModel):
 
 for factor in (2, 3):
     with mlflow.start_run():
-        mlflow.log_params({"factor": factor, "note": "x" * 5000})
-        mlflow.log_metrics({"accuracy": factor / 4, "loss": math.nan})
+        mlflow.log_params({"factor": factor, "note": "x" * 5000, "python": "3.10", "commit": "1234e56"})
+        mlflow.log_metrics({"accuracy": factor / 4, "loss": math.nan, "flos": 3.2e17})
         mlflow.set_tag("team", "fish")
         model = mlflow.pyfunc.log_model(name="model", python_model=Times(factor), pip_requirements=[])
     version = mlflow.register_model(model.model_uri, "Times.two" if "sqlite" in mlflow.get_registry_uri() else "times")
@@ -115,6 +115,8 @@ def test_a_registry_is_imported_with_versions_and_aliases(stack: Machine, tmp_pa
     assert document.version == 1
     assert fields["origin"].endswith("/mlflow.db/#/models/Times.two/versions/1")
     assert (fields["metric_accuracy"], fields["metric_loss"], fields["tag_team"]) == (0.5, "nan", "fish")
+    assert (fields["parameter_python"], fields["parameter_commit"]) == ("3.10", "1234e56")
+    assert fields["metric_flos"] == "3.2e+17"
 
 
 def test_trained_models_are_loaded_as_their_translation(stack: Machine, tmp_path: Path) -> None:

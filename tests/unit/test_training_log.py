@@ -38,11 +38,15 @@ KERAS_BAR = "\x1b[1m7/7\x1b[0m \x1b[32m━━━━\x1b[0m\x1b[37m\x1b[0m \x1b[1
             [{"iteration": 10, "learn": 0.48, "test": 0.49}],
         ),
         ("loading 5 files: 10 done\nrows: 7\n12:30 loss: 3 at /data/x:4\n{}\n[5, 6]", []),
-        ('{"epoch": 1, "loss": NaN}\n{"epoch": 2}', []),
+        ('{"epoch": 1, "loss": NaN}\n{"epoch": 2}', [{"epoch": 1, "loss": math.nan}]),
+        ("{'loss': 0.0, 'norm': nan, 'low': -inf}", [{"loss": 0, "norm": math.nan, "low": -math.inf}]),
+        ("{'f1': np.float64(0.5), 'loss': tensor(2., device='cuda:0')}", [{"f1": 0.5, "loss": 2}]),
+        ("Epoch 3/9\n7/7 - 0s - loss: nan - mode: inference", [{"epoch": 3, "loss": math.nan}]),
+        ('{"total": 2, "test": {"f1": 0.9}}', [{"total": 2, "test_f1": 0.9}]),
     ],
 )
 def test_the_metrics_of_each_step_are_found(log: str, found: list[dict[str, float]]) -> None:
-    assert list(read_metrics(log)) == found
+    assert list(read_metrics(log)) == [pytest.approx(step, nan_ok=True) for step in found]
 
 
 def test_a_hostile_line_takes_no_time() -> None:

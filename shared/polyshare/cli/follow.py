@@ -132,7 +132,8 @@ def _now(found: Status) -> str:
 
 
 def _metrics(found: Status) -> str:
-    return "  ".join(f"{name} {value:.5g}" for name, value in found.metrics.items())[:200]
+    values = {name: f"{value:.5g}" for name, value in found.metrics.items()} | found.non_finite_metrics
+    return "  ".join(f"{name} {value}" for name, value in values.items())[:200]
 
 
 def _print(found: Status) -> None:
@@ -155,7 +156,7 @@ def _print_outcome(found: Status) -> None:
         echo("its files were erased")
     if found.state == "failed":
         echo(f"{style('failed', fg='red', bold=True)}: {found.reason}")
-    if found.metrics and not found.finished:
+    if _metrics(found) and not found.finished:
         echo(_metrics(found))
     if found.log_tail and (found.state == "failed" or not found.finished):
         echo(style("end of the log:", dim=True))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
@@ -26,7 +27,7 @@ def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
             values = client.metrics(ref)
             names = list(dict.fromkeys(name for one in values for name in one))
             out.answer(
-                values,
+                [{name: n if math.isfinite(n) else str(n) for name, n in one.items()} for one in values],
                 lambda: table(
                     names, [[f"{one[name]:.7g}" if name in one else "–" for name in names] for one in values]
                 ),

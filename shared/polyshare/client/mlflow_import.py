@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import logging
 import re
 from collections.abc import Iterator, Mapping
@@ -18,6 +17,8 @@ from mlflow.exceptions import MlflowException
 from polyshare.api import Registered
 from polyshare.client import Client
 from polyshare.domain.metadata import check_fields
+from polyshare.domain.metrics import as_field
+from polyshare.domain.values import read_metadata
 from polyshare.errors import Invalid, NotFound, Unavailable
 
 SCHEME = "mlflow://"
@@ -64,7 +65,7 @@ def metadata_of(run_id: str | None, tags: Mapping[str, str], description: str | 
     if run_id:
         with suppress(MlflowException):  # the run may be deleted
             run = MlflowClient().get_run(run_id).data
-            found |= {f"metric_{name}": value for name, value in run.metrics.items()}
+            found |= {f"metric_{name}": as_field(value) for name, value in run.metrics.items()}
             found |= {f"parameter_{name}": _number(value) for name, value in run.params.items()}
             tags = {**run.tags, **tags}
     found |= {f"tag_{name}": value for name, value in tags.items() if not name.startswith("mlflow.")}
@@ -72,19 +73,16 @@ def metadata_of(run_id: str | None, tags: Mapping[str, str], description: str | 
     fields: dict[str, Any] = {}
     for name, value in list(found.items())[:_MOST_FIELDS]:
         with suppress(Invalid):
-            fields |= check_fields({name: value if value == value else "nan"})
-    if left := len(found) - len(fields):
-        _log.warning("%d metrics, parameters or tags were left out: they are too many or too long", left)
+            fields |= check_fields({name: value})
+    if left := [name for name in found if name not in fields]:
+        _log.warning("left out, because they are too many or too long: %s", ", ".join(left))
     return fields
 
 
 def _number(text: str) -> object:
     """MLflow stores parameters as text."""
-    with suppress(ValueError):
-        value = json.loads(text, parse_constant=str)
-        if isinstance(value, int | float):
-            return value
-    return text
+    value = read_metadata(text)
+    return value if isinstance(value, int | float) else text
 
 
 def _origin(version: Any) -> str:

@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import ast
 import json
-import math
 import re
 from collections.abc import Iterator
+from contextlib import suppress
+
+from polyshare.domain.metrics import NUMBER, flatten
 
 _LONGEST = 2000  # characters of a line that are read
 _STEPS = ("epoch", "step", "iteration")
-_NUMBER = r"[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][-+]?\d+)?"
 # It begins only where a word does, because a search from each letter of a long word would take minutes for a log.
-_PAIR = re.compile(rf"(?<![\w@./'-])[\d_@./'-]*([A-Za-z][\w@./'-]*(?: [a-z]\w*)?)\"?\s*[:=]\s*({_NUMBER})(?![\w%/:.])")
-_FLOAT = re.compile(_NUMBER)
+_PAIR = re.compile(rf"(?<![\w@./'-])[\d_@./'-]*([A-Za-z][\w@./'-]*(?: [a-z]\w*)?)\"?\s*[:=]\s*({NUMBER})(?![\w%/:.])")
+# Values in a printed dict that are no literals: nan, np.float64(0.5), tensor(0.5, device='cuda:0').
+_PRINTED = re.compile(rf"(?<=': )(?:(-?nan|-?inf)\b|[a-zA-Z][\w.]*\(({NUMBER})(?:,[^()]*)?\))")
 _COLOURS = re.compile(r"\x1b\[[\d;]*m|\x08")
 _COUNTED = re.compile(r"^\s*(?:\[(\d{1,15})\]|(\d{1,15}):)\s")  # XGBoost, LightGBM, CatBoost
 _EPOCH = re.compile(r"^\s*Epoch (\d{1,15})")  # Keras, on the line before its values; Lightning, on the same line
@@ -35,10 +37,10 @@ def read_metrics(log: str) -> Iterator[dict[str, float]]:
         number = _COUNTED.match(text)
         of_epoch = found or _KERAS.match(text)
         if number or of_epoch:
-            pairs = [(name.strip("'"), float(value)) for name, value in _PAIR.findall(text)]
+            pairs = ((name.strip("'"), float(value)) for name, value in _PAIR.findall(text))
+            values = {name: value for name, value in pairs if name not in _IGNORED}
         else:
-            pairs = _members(text)
-        values = {name: value for name, value in pairs if name not in _IGNORED and math.isfinite(value)}
+            values = _members(text)
         if not values.keys() - set(_STEPS):
             continue
         if number:
@@ -48,17 +50,15 @@ def read_metrics(log: str) -> Iterator[dict[str, float]]:
         yield values
 
 
-def _members(text: str) -> list[tuple[str, float]]:
+def _members(text: str) -> dict[str, float]:
     """The numbers of an object in JSON or, as transformers prints them, in Python, where they can be strings."""
     if not text.lstrip().startswith("{"):
-        return []
-    for parse in (json.loads, ast.literal_eval):
-        try:
-            found = parse(text.strip())
-            break
-        except (ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
-            continue
-    else:
-        return []
-    pairs = found.items() if isinstance(found, dict) else ()
-    return [(str(name), float(str(value))) for name, value in pairs if _FLOAT.fullmatch(str(value))]
+        return {}
+    for parse, source in ((json.loads, text), (ast.literal_eval, _PRINTED.sub(r"'\1\2'", text))):
+        with suppress(ValueError, SyntaxError, TypeError, OverflowError, RecursionError, MemoryError):
+            found, numbers = parse(source.strip()), dict[str, float]()
+            for name, value in flatten(found) if isinstance(found, dict) else ():
+                if value is not None:
+                    numbers.setdefault(name, float(value))
+            return numbers
+    return {}

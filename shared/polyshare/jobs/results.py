@@ -3,37 +3,34 @@
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
-from polyshare.domain.metadata import check_fields
-from polyshare.errors import Invalid
+from polyshare.domain.metadata import Scalar, check_fields
+from polyshare.domain.metrics import as_field, flatten
+from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
 from polyshare.jobs.contract import Layout
 
-_MOST_METRICS = 64
+_MOST_METRICS = 128
+_MAX_BYTES = 1024 * 1024
 
 
 def metadata(layout: Layout) -> dict[str, Any]:
     """The model's metadata: the numbers in metrics.json, and the framework."""
     from polyshare.translation import isolated_find
 
-    fields: dict[str, Any] = {}
-    metrics = _object(outputs.read_small(layout.output, "metrics.json"))
-    for name in sorted(metrics)[:_MOST_METRICS]:
-        if isinstance(metrics[name], int | float) and not isinstance(metrics[name], bool):
-            fields[f"metric_{name}"[:100]] = metrics[name]
-    signature = _object(outputs.read_small(layout.model, "signature.json", 1024 * 1024))
-    for name in ("framework", "framework_version"):
-        if isinstance(signature.get(name), str):
-            fields[name] = signature[name][:100]
+    fields = _metrics(layout)
+    with suppress(Invalid):  # a translation reports an invalid signature
+        signature = _object(layout.model, "signature.json")
+        for name in ("framework", "framework_version"):
+            if isinstance(signature.get(name), str):
+                fields[name] = printable(signature[name][:100])
     with suppress(Invalid):  # the detected framework takes precedence
-        fields["framework"] = isolated_find.find(layout.model).framework[:100]
-    kept: dict[str, Any] = {}
-    for name, value in fields.items():
-        with suppress(Invalid):  # such as NaN
-            kept |= check_fields({name: value})
-    return kept
+        fields |= check_fields({"framework": isolated_find.find(layout.model).framework[:100]})
+    return fields
 
 
 def failure(layout: Layout) -> str:
@@ -42,10 +39,48 @@ def failure(layout: Layout) -> str:
     return "".join(c if c.isprintable() else " " for c in text).strip()[:2000]
 
 
-def _object(data: bytes | None) -> dict[str, Any]:
-    """Parse a JSON object. Returns an empty one if it is invalid."""
+def _metrics(layout: Layout) -> dict[str, Scalar]:
+    """A field for each number in metrics.json. The field metrics_left_out names the other values."""
     try:
-        value = json.loads(data or b"{}")
-    except (ValueError, RecursionError):
+        document = _object(layout.output, "metrics.json")
+    except Invalid as error:
+        return {"metrics_left_out": f"all: {error.message}"}
+    fields: dict[str, Scalar] = {}
+    left_out: dict[str, list[str]] = defaultdict(list)
+    for name, number in flatten(dict(sorted(document.items()))):
+        field = f"metric_{name}"[:100]
+        if number is None:
+            left_out["not a number"].append(name)
+        elif field in fields:
+            left_out["repeated name"].append(name)
+        elif len(fields) == _MOST_METRICS:
+            left_out[f"over {_MOST_METRICS} metrics"].append(name)
+        else:
+            try:
+                fields |= check_fields({field: as_field(number)})
+            except Invalid:
+                left_out["invalid name"].append(name)
+    if left_out:
+        fields["metrics_left_out"] = "; ".join(f"{_some(names)} ({why})" for why, names in left_out.items())
+    return fields
+
+
+def _some(names: list[str]) -> str:
+    first = ", ".join(printable(name)[:50] for name in names[:15])
+    return first + (f" and {len(names) - 15} more" if names[15:] else "")
+
+
+def _object(folder: Path, name: str) -> dict[str, Any]:
+    """The JSON object in a file; an empty one if there is no file. Raises Invalid."""
+    data = outputs.read_small(folder, name, _MAX_BYTES + 1)
+    if data is None:
         return {}
-    return value if isinstance(value, dict) else {}
+    try:
+        if len(data) > _MAX_BYTES:
+            raise ValueError(f"it is over {_MAX_BYTES} bytes")
+        value = json.loads(data)
+        if not isinstance(value, dict):
+            raise ValueError("it is not a JSON object")
+    except (ValueError, RecursionError) as error:
+        raise Invalid(f"{name} can't be read: {error}") from error
+    return value

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+import math
 
 import sqlalchemy as sa
 
@@ -62,7 +62,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         if job is not None and job.state == JobState.QUEUED:
             position = connection.scalar(_POSITION, {"job": job.id})
     log = job.log_tail if job is not None else ""
-    newest = deque(read_metrics(log[-_NEWEST:]), maxlen=1)
+    newest = [{}, *read_metrics(log[-_NEWEST:])][-1]
     return Status(
         id=asset.id,
         kind=asset.kind.label,
@@ -82,7 +82,8 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         erased=asset.erased is not None,
         stages=[Stage(row.stage, row.at, row.detail) for row in rows],
         log_tail=log,
-        metrics=newest[0] if newest else {},
+        metrics={name: value for name, value in newest.items() if math.isfinite(value)},
+        non_finite_metrics={name: str(value) for name, value in newest.items() if not math.isfinite(value)},
         translation=translation,
         cursor=rows[-1].row if rows else 0,
     )
