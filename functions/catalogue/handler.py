@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 
 from polyshare import api
-from polyshare.catalogue.search import MAX_CONDITIONS
+from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
 from polyshare.operations.lineage import MAX_PAGE, lineage, listing
 from polyshare.web.function import Answer, Call, Function, Route
@@ -24,7 +24,7 @@ def find(call: Call) -> Answer:
         name=query.get("name", ""),
         cursor=query.get("cursor", ""),
         limit=call.integer("limit", 50, maximum=MAX_PAGE),
-        where=_words(query, "where"),
+        where=[query.get("where", "")],
         sort=query.get("sort", ""),
         show=_words(query, "show"),
         sha256=query.get("sha256", "").lower(),
@@ -34,7 +34,7 @@ def find(call: Call) -> Answer:
 
 def _words(query: Mapping[str, str], name: str) -> list[str]:
     """A comma-separated list. Raises Invalid if it is too long."""
-    words = [word for word in query.get(name, "").split(",") if word]
+    words = [word.strip() for word in query.get(name, "").split(",") if word]
     if len(words) > MAX_CONDITIONS:
         raise Invalid(f"query parameter {name} has {len(words)} parts: at most {MAX_CONDITIONS} are supported")
     return words

@@ -104,6 +104,14 @@ def test_name_is_reserved_until_the_first_commit(hub: Hub) -> None:
     assert hub.read("b", second.json["commitOid"], ANONYMOUS).body == b""  # as visible as the version before
 
 
+def test_each_version_has_the_licence_of_its_card(hub: Hub) -> None:
+    hub.create()
+    hub.commit(file("README.md", b"---\nlicense: mit\n---\n"))
+    hub.commit(file("a", b"1"))
+    hub.commit(file("README.md", b"---\nlicense: other\n---\n"))
+    assert {one.version for one in hub.http.world.get("catalogue", "/?where=licence=mit").assets} == {1, 2}
+
+
 def test_commit_without_a_change_registers_nothing(hub: Hub) -> None:
     hub.create()
     first = hub.commit(file("a", b"1"), file("b", b"2"))

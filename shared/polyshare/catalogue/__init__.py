@@ -34,7 +34,8 @@ class Catalogue:
     def __init__(self, url: str, *, pool: int = 4) -> None:
         self._engine = make_engine(url, pool=pool)
         self._turn: AbstractContextManager[object] = nullcontext()
-        if self._engine.dialect.name == "sqlite":
+        self.dialect = self._engine.dialect.name
+        if self.dialect == "sqlite":
             tables.create(self._engine)
             if self._engine.url.database not in (None, "", ":memory:"):
                 self._turn = Lock()

@@ -1,28 +1,37 @@
-"""Metadata fields by name and value, for searching. Sealed documents stay the source; erasing an asset deletes both."""
+"""Search by metadata, metrics and parameters. Sealed documents stay the source; erasing an asset deletes both.
+
+A name means the first of these that an asset has: a metadata field or metric, a validation score, a parameter.
+"""
 
 from __future__ import annotations
 
 import json
-import math
 import re
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, field_values
-from polyshare.errors import Invalid
+from polyshare.domain.assets import Kind
+from polyshare.domain.card import LISTS, field_name
+from polyshare.domain.conditions import Condition
+from polyshare.domain.metadata import Scalar
+from polyshare.domain.values import read_metadata, read_parameter
 
-MAX_CONDITIONS = 10
-_CONDITION = re.compile(r"([^<>=!]{1,128})(<=|>=|!=|=|<|>)(.{1,200})")
-_METRIC = "metric_"  # a training's metrics have this prefix, which searches leave out
-_COMPARE = {
-    "<": sa.ColumnElement.__lt__,
-    "<=": sa.ColumnElement.__le__,
-    ">": sa.ColumnElement.__gt__,
-    ">=": sa.ColumnElement.__ge__,
-}
+_METRIC, _VALIDATION, _PARAMETER = "metric_", "metric_validation_", "parameter_"
+# Text such as 0.90 or 3.2e+17, within the range that PostgreSQL converts without an error.
+_NUMERIC = (
+    r"^[-+]?(([0-9]{1,99}(\.[0-9]{0,99})?|\.[0-9]{1,99})([eE][-+]?[0-9]{1,2})?|[1-9](\.[0-9]+)?e[-+][12][0-9]{2})$"
+)
+
+
+class Found(NamedTuple):
+    """The value of a name in an asset."""
+
+    value: Scalar
+    is_validation_score: bool = False
 
 
 def index(connection: sa.Connection, asset: str, fields: Mapping[str, Any]) -> None:
@@ -43,63 +52,112 @@ def forget(connection: sa.Connection, asset: str) -> None:
     connection.execute(field_values.delete().where(field_values.c.asset == asset))
 
 
-@dataclass(frozen=True, slots=True)
-class Condition:
-    """A condition on a field, such as `accuracy>0.9` or `licence=MIT`."""
-
-    name: str
-    operator: str
-    value: str
-
-    @classmethod
-    def parse(cls, text: str) -> Condition:
-        """Raises Invalid."""
-        found = _CONDITION.fullmatch(text)
-        if found is None:
-            raise Invalid(
-                f"{text[:100]!r} is not a condition: write NAME>NUMBER or NAME=TEXT; operators: < <= > >= = !="
-            )
-        return cls(*map(str.strip, found.groups()))
-
-    def matches(self) -> sa.ColumnElement[bool]:
-        """Whether a row of `assets` matches."""
-        mine = field_values.c.asset == assets.c.id, field_values.c.name.in_(_names(self.name))
-        try:
-            number: float | None = float(self.value)
-        except ValueError:
-            number = None
-        if number is not None and not math.isfinite(number):  # a text such as NaN: no field is such a number
-            number = None
-        if self.operator in ("=", "!="):  # a text can look like a number, such as 007
-            same: sa.ColumnElement[bool] = field_values.c.text == _text(self.value)
-            if number is not None:
-                same = sa.or_(same, field_values.c.number.is_not_distinct_from(number))
-            return sa.exists().where(*mine, same if self.operator == "=" else sa.not_(same))
-        if number is None:
-            raise Invalid(f"{self.name} {self.operator} needs a number, not {self.value!r}")
-        return sa.exists().where(*mine, _COMPARE[self.operator](field_values.c.number, number))
+def matches(condition: Condition, readable: sa.ColumnElement[bool], dialect: str) -> sa.ColumnElement[bool]:
+    """Whether a row of `assets` matches. `readable` selects the assets that may affect the answer."""
+    name, field = condition.name, field_values.c
+    text, number = _parameter(name, dialect)
+    if condition.operator in ("=", "!="):
+        of_field = _equals(condition, field.text, _exact_number(condition, readable))
+        of_parameter = _equals(condition, text, number)
+        if condition.operator == "!=":
+            of_field, of_parameter = ~of_field, text.is_not(None) & ~of_parameter
+    else:
+        of_field = _field_number().bool_op(condition.operator)(condition.number)
+        of_parameter = number.bool_op(condition.operator)(condition.number)
+    of_parameter = (assets.c.kind == Kind.MODEL) & of_parameter & _lacks(_ranks(name))
+    return sa.exists().where(_meant(name), of_field) | of_parameter
 
 
-def shown(connection: sa.Connection, found: Iterable[str], names: Iterable[str]) -> dict[str, dict[str, Any]]:
-    """The fields with these names, by asset."""
-    wanted = {stored: name for name in names for stored in _names(name)}
-    rows = connection.execute(
-        sa.select(field_values).where(field_values.c.asset.in_(list(found)), field_values.c.name.in_(list(wanted)))
-    )
-    answer: dict[str, dict[str, Any]] = {}
-    for row in rows:
-        answer.setdefault(row.asset, {})[wanted[row.name]] = row.text if row.number is None else row.number
+def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
+    """A number of a row of `assets`, for sorting."""
+    field = sa.select(sa.func.max(_field_number())).where(_meant(name)).scalar_subquery()
+    return sa.func.coalesce(field, sa.case((_lacks(_ranks(name)), _parameter(name, dialect)[1])))
+
+
+def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, Found]]:
+    """The values of these names, by asset."""
+    wanted = field_values.c.name.in_([stored for name in names for stored in _ranks(name)])
+    rows = connection.execute(sa.select(field_values).where(field_values.c.asset.in_([a.id for a in page]), wanted))
+    values = {(row.asset, row.name): row.text if row.number is None else row.number for row in rows}
+    answer: dict[str, dict[str, Found]] = {asset.id: {} for asset in page}
+    for asset in page:
+        parameters = (asset.request or {}).get("parameters", {})
+        for name in names:
+            if stored := next((one for one in _ranks(name) if (asset.id, one) in values), None):
+                answer[asset.id][name] = Found(values[asset.id, stored], stored == _VALIDATION + name)
+            elif name.removeprefix(_PARAMETER) in parameters:
+                answer[asset.id][name] = Found(parameters[name.removeprefix(_PARAMETER)])
     return answer
 
 
-def number_of(name: str) -> sa.ScalarSelect[float]:
-    """A numeric field of a row of `assets`, for sorting."""
-    mine = field_values.c.asset == assets.c.id, field_values.c.name.in_(_names(name))
-    return sa.select(sa.func.max(field_values.c.number)).where(*mine).scalar_subquery()
+def _ranks(name: str) -> dict[str, int]:
+    """The fields that a name can mean, the preferred first. Models from MLflow have their parameters as fields."""
+    if field_name(name) == "licence":
+        return {name: 0, "licence": 0, "license": 0}
+    return {_METRIC + name: 0, name: 0, _VALIDATION + name: 1, _PARAMETER + name: 2}
 
 
-def _names(name: str) -> tuple[str, str]:
-    return name, _METRIC + name
+def _meant(name: str) -> sa.ColumnElement[bool]:
+    """Whether a row of `field_values` is the meaning of a name in a row of `assets`."""
+    ranks, field = _ranks(name), field_values.c
+    unrivalled = [
+        (field.name != stored) | _lacks(other for other in ranks if ranks[other] < rank)
+        for stored, rank in ranks.items()
+        if rank
+    ]
+    return sa.and_(field.asset == assets.c.id, field.name.in_(list(ranks)), *unrivalled)
+
+
+def _lacks(names: Iterable[str]) -> sa.ColumnElement[bool]:
+    other = field_values.alias()
+    return ~sa.exists().where(other.c.asset == assets.c.id, other.c.name.in_(list(names))).correlate(assets)
+
+
+def _parameter(name: str, dialect: str) -> tuple[sa.ColumnElement[str], sa.ColumnElement[float]]:
+    """A parameter in the request of a row of `assets`: as `_text` writes it, and as a number."""
+    key = re.sub(r'["\\]', "?", name.removeprefix(_PARAMETER))  # SQLite's paths have no escapes
+    text: sa.ColumnElement[str]
+    if dialect == "sqlite":
+        path = f'$.parameters."{key}"'
+        value, kind = sa.func.json_extract(assets.c.request, path), sa.func.json_type(assets.c.request, path)
+        text = sa.case((kind.in_(("true", "false", "null")), kind), else_=sa.cast(value, sa.Text))
+    else:
+        member = assets.c.request["parameters"][key]
+        value = member.as_string()
+        text = sa.func.coalesce(value, sa.cast(member, sa.Text))
+    return text, sa.case((text.regexp_match(_NUMERIC), sa.cast(value, sa.Double)))
+
+
+def _field_number() -> sa.ColumnElement[float]:
+    text = field_values.c.text
+    return sa.func.coalesce(field_values.c.number, sa.case((text.regexp_match(_NUMERIC), sa.cast(text, sa.Double))))
+
+
+def _exact_number(condition: Condition, readable: sa.ColumnElement[bool]) -> sa.ColumnElement[float]:
+    """A field's number for equality. Release 1.1 is not release 1.10, if an asset has that spelling."""
+    field, other = field_values.c, field_values.alias()
+    number: sa.ColumnElement[float] = field.number
+    if isinstance(read_metadata(condition.value), str):
+        spelled = sa.select(other.c.asset).join(assets, assets.c.id == other.c.asset).correlate(None)
+        spelled = spelled.where(other.c.name == condition.name, other.c.text == condition.value, readable)
+        number = sa.case((~spelled.exists(), number))
+    return sa.case((field.name.startswith(_METRIC, autoescape=True), _field_number()), else_=number)
+
+
+def _equals(
+    condition: Condition, text: sa.ColumnElement[str], number: sa.ColumnElement[float]
+) -> sa.ColumnElement[bool]:
+    value = _text(condition.value)
+    same = [text == value]
+    tight, packed = sa.func.replace(text, ", ", ",", type_=sa.Text), value.replace(", ", ",")
+    if condition.number is not None:
+        same.append(number.is_not_distinct_from(condition.number))
+    elif not condition.quoted:  # None is null, and (8,4) is [8, 4]
+        same.append(text == _text(read_parameter(value)))
+        same += [tight.in_([f"({packed[1:-1]})", f"[{packed[1:-1]}]"])] if value.startswith(("(", "[")) else []
+    if field_name(condition.name) in LISTS:
+        same.append(("," + tight + ",").icontains(f",{packed},", autoescape=True))
+    return sa.or_(*same)
 
 
 def _text(value: object) -> str:

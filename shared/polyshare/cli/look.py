@@ -19,7 +19,9 @@ from polyshare.verify.document import files_of
 @click.option("--kind", type=click.Choice(["dataset", "model", "imported_model", "translation"]))
 @click.option("--organisation", metavar="ORG")
 @click.option("--name")
-@click.option("--where", multiple=True, metavar="'NAME>VALUE'", help="Filter by metadata or metrics; repeatable.")
+@click.option(
+    "--where", multiple=True, metavar="'NAME>VALUE'", help="Filter by metadata, metrics or parameters; repeatable."
+)
 @click.option("--sort", metavar="NAME[:asc]", help="Sort by a number, the largest first.")
 @click.option("--show", multiple=True, metavar="NAME", help="Show this field too; repeatable.")
 @click.option("--sha256", metavar="HEX", help="Assets with this file: the value that sha256sum prints.")
@@ -58,7 +60,7 @@ def list_(
                 a.visibility,
                 when(a.created),
                 a.id,
-                *(a.fields.get(field, "–") for field in columns),
+                *(a.labelled_fields().get(field, "–") for field in columns),
             )
             for a in found.assets
         ]

@@ -10,7 +10,6 @@ import json
 import re
 import uuid
 from collections.abc import Sequence
-from typing import Any
 
 import sqlalchemy as sa
 
@@ -20,6 +19,7 @@ from polyshare.catalogue.assets import Asset, find_assets, read_asset
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, check_name
+from polyshare.domain.conditions import read_conditions
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid
@@ -72,16 +72,17 @@ def listing(
         wanted.append(assets.c.id.in_(having))
     if content_root is not None:
         wanted.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
-    conditions = [search.Condition.parse(text) for text in where]
-    wanted += [condition.matches() for condition in conditions]
-    by, _, direction = sort.partition(":")
+    dialect = ports.catalogue.dialect
+    conditions = [condition for text in where for condition in read_conditions(text)]
+    wanted += [search.matches(condition, readable(caller, now), dialect) for condition in conditions]
+    by, _, direction = map(str.strip, sort.partition(":"))
     if direction not in ("", "asc", "desc") or (sort and cursor):
         raise Invalid("sort is NAME, NAME:desc or NAME:asc, without a cursor: only the first page is sorted")
     if cursor:
         wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
     newest = [assets.c.created.desc(), assets.c.id.desc()]
     if by:
-        number = search.number_of(by)
+        number = search.number_of(by, dialect)
         wanted.append(number.is_not(None))
         newest.insert(0, number.asc() if direction == "asc" else number.desc())
     ways = [
@@ -94,8 +95,8 @@ def listing(
         rows = find_assets(connection, query)
         page = rows[:size]
         models = _translated_models(connection, caller, page, now)
-        names = {*(condition.name for condition in conditions), *show, *([by] if by else [])}
-        fields = search.shown(connection, [row.id for row in page], names) if names else {}
+        names = [*(condition.name for condition in conditions), *([by] if by else []), *show]
+        fields = search.shown(connection, page, names) if names else {}
     listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
     return Listing(listed, _cursor(page[-1]) if len(rows) > size and not by else None)
 
@@ -220,7 +221,7 @@ def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence
     return {translation: f"{organisation}/{name}@{version}" for translation, organisation, name, version in found}
 
 
-def _listed(row: Asset, translation_of: str | None, fields: dict[str, Any]) -> Listed:
+def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.Found]) -> Listed:
     return Listed(
         id=row.id,
         kind=row.kind.label,
@@ -234,7 +235,8 @@ def _listed(row: Asset, translation_of: str | None, fields: dict[str, Any]) -> L
         revoked=row.revoked is not None,
         erased=row.erased is not None,
         translation_of=translation_of,
-        fields=fields,
+        fields={name: found.value for name, found in fields.items()},
+        validation_scores=[name for name, found in fields.items() if found.is_validation_score],
     )
 
 
