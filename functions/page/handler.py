@@ -10,6 +10,7 @@ from msgspec.json import encode
 
 from polyshare import api
 from polyshare.domain.assets import Kind, Visibility
+from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError, Unauthenticated
 from polyshare.operations import govern, sign_in
 from polyshare.operations.cancel import cancel as cancel_asset
@@ -25,8 +26,6 @@ from polyshare.web import pages
 from polyshare.web.function import Answer, Call, Function, Route, caller_of
 from polyshare.web.pages import Page, Redirect, oidc, trial, views
 from polyshare.web.uploads import confirm_upload, registration, upload_urls
-
-_CONDITION = re.compile(r"[A-Za-z0-9_ .-]{1,100}(=|[<>]=?).+")
 
 
 def home(call: Call) -> Answer:
@@ -44,7 +43,7 @@ def home(call: Call) -> Answer:
             found = listing(call.ports, call.caller, content_root=bytes.fromhex(digest))
     else:
         organisation, _, name = text.rpartition("/")
-        is_condition = _CONDITION.fullmatch(text)
+        is_condition = re.search("[<>=]", text)  # no name has these
         search: dict[str, Any] = {"where": [text]} if is_condition else {"q": name, "organisation": organisation}
         found = listing(call.ports, call.caller, kind=kind, cursor=cursor, limit=50, **search)
     kinds = [one.label for one in Kind]
@@ -165,7 +164,9 @@ def train(call: Call) -> Answer:
             "name": document.name or "",
             "dataset": next((ids[address] or "" for role, address in inputs if role == "dataset"), ""),
             "image": request.get("environment", "").partition("@")[0],
-            "parameters": "\n".join(f"{name}={value}" for name, value in request.get("parameters", {}).items()),
+            "parameters": "\n".join(
+                f"{name}={write_parameter(value)}" for name, value in request.get("parameters", {}).items()
+            ),
         }
     from polyshare.sandbox.environment import names
 
@@ -176,10 +177,10 @@ def train(call: Call) -> Answer:
 def start_training(call: Call) -> Answer:
     """Register a model and train it."""
     form: dict[str, Any] = call.body
-    parameters = dict(line.split("=", 1) for line in form.get("parameters", "").splitlines() if "=" in line)
+    lines = filter(None, map(str.strip, form.get("parameters", "").splitlines()))
     request = {name: form[name] for name in ("name", "organisation", "dataset", "image") if form.get(name)}
-    request |= {"parameters": {name.strip(): _value(text.strip()) for name, text in parameters.items()}}
-    request |= {"gpus": _value(form["gpus"])} if form.get("gpus") else {}
+    request |= {"parameters": read_pairs(lines, lambda text: read_parameter(text.strip()))}
+    request |= {"gpus": read_parameter(form["gpus"])} if form.get("gpus") else {}
     body = api.decode(encode(request), api.RegisterModel)
     return Answer(303, Redirect(_path(register_model(call.ports, call.caller, body, form.get("key") or None).id)))
 
@@ -293,15 +294,6 @@ def _training(call: Call, status: api.Status) -> dict[str, Any]:
 
 def _path(ref: str) -> str:
     return "/assets/" + quote(ref, safe="")
-
-
-def _value(text: str) -> Any:
-    """A number or a truth value if it looks like one, as on the command line."""
-    try:
-        value = api.decode(text.encode(), Any)
-    except Invalid:
-        return text
-    return value if isinstance(value, bool | int | float) else text
 
 
 _PAGE = {200: Page}

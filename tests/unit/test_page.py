@@ -10,6 +10,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import Mapping
 from dataclasses import replace
 from hashlib import sha256
+from html import unescape
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,7 @@ from urllib.parse import parse_qsl, urlencode
 import pytest
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import audit
+from polyshare.catalogue.tables import assets, audit
 from polyshare.client.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
@@ -26,7 +27,7 @@ from polyshare.jobs.fake import entry_of
 from polyshare.verify.signature import statement
 from tests.support.http_server import listening
 from tests.support.http_world import HttpWorld, Reply
-from tests.support.world import ADMIN, ALICE, ANONYMOUS, READER, Files
+from tests.support.world import ADMIN, ALICE, ANONYMOUS, IMAGE, READER, Files
 
 HTML = {"accept": "text/html"}
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(20)
@@ -82,6 +83,31 @@ def test_asset_shows_card_table_images_lineage_and_training(http: HttpWorld) -> 
     assert "acme/digits@1" in trained
     assert "result anchored" in trained
     assert "Train again" in trained
+
+
+def test_card_shows_its_front_matter_as_fields(http: HttpWorld) -> None:
+    dataset = http.world.dataset(
+        {"readme.md": f"---\nlicense: mit\n{EVIL}: {EVIL}\n---\n# Parcels".encode("utf-8-sig")}
+    )
+    text = get(http, f"/assets/{dataset.id}").body.decode()
+    assert '"card"><h1>Parcels</h1>\n<dl><dt>licence</dt><dd>mit</dd>' in text
+    assert EVIL not in text
+
+
+def test_search_labels_validation_scores_and_refuses_malformed_conditions(http: HttpWorld) -> None:
+    http.world.imported(metadata={"metric_validation_accuracy": 0.95, "team": "a"})
+    assert "<td>0.95 (validation)</td>" in get(http, "/", query={"q": "accuracy>0.9, team!=b"}).body.decode()
+    assert "is not a condition" in get(http, "/", query={"q": "accuracy=>0.9"}).body.decode()
+
+
+def test_training_again_keeps_the_types_of_parameters(http: HttpWorld) -> None:
+    chosen = {"depth": None, "scale": False, "release": "1.10", "word": "None", "C": 1e-5, "prompt": "a\nb "}
+    dataset = http.world.dataset().id
+    form = get(http, "/train", query={"like": http.world.model(dataset, parameters=chosen).id}).body.decode()
+    lines = unescape(re.findall(r"(?s)<textarea.*?>(.*)</textarea>", form)[0])
+    again = send(http, "/train", dataset=dataset, image=IMAGE, parameters=lines).headers["location"]
+    assert http.world.row(assets, again.rpartition("/")[2]).request["parameters"] == chosen
+    assert b"is not KEY=VALUE" in send(http, "/train", dataset=dataset, image=IMAGE, parameters="depth: 3").body
 
 
 def test_asset_without_files_has_a_page(http: HttpWorld) -> None:

@@ -12,8 +12,9 @@ search?.addEventListener("input", () => {
     const url = `${search.action}?${new URLSearchParams(new FormData(search))}`, turn = ++latest;
     const answer = await fetch(url, { headers: { accept: "text/html" } });
     if (turn !== latest || answer.redirected) return;
-    const found = parse(await answer.text()).getElementById("results");
+    const page = parse(await answer.text()), found = page.getElementById("results");
     if (found) results().replaceWith(found);
+    else results().replaceChildren(page.getElementById("problem") ?? answer.statusText);
     history.replaceState(null, "", url);
   }, 150);
 });
