@@ -20,3 +20,10 @@ def test_mapped_shared_memory_counts_once(tmp_path: Path) -> None:
     command = (os.path.realpath(sys.executable), "-c", code)
     finished = bubblewrap.probe().run(Run(bare(), command, limits=Limits(memory_bytes=160 * MIB), log=tmp_path / "log"))
     assert finished.status == "done", finished.reason
+
+
+def test_reserved_address_space_is_free(tmp_path: Path) -> None:
+    code = "import mmap, time\nkept = [mmap.mmap(-1, 1 << 30, mmap.MAP_PRIVATE) for _ in range(16)]\ntime.sleep(.3)"
+    command = (os.path.realpath(sys.executable), "-c", code)
+    finished = bubblewrap.probe().run(Run(bare(), command, limits=Limits(memory_bytes=64 * MIB), log=tmp_path / "log"))
+    assert finished.status == "done", finished.reason

@@ -119,7 +119,7 @@ class Bubblewrap:
         gaps = ["the kernel is shared with the host", "the host's /usr can be read"]
         if Cgroup.usable() is None:
             gaps.append(
-                "memory, processes and disk are sampled ten times a second, not capped, as no cgroup v2 is delegated; "
+                "memory, processes and disk are sampled, not capped, as no cgroup v2 is delegated; "
                 "kernel memory (sockets, pipes, page tables) is not counted; a job can slow other programs on its cores"
             )
         else:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import select
 import time
 from collections import deque
+from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 
@@ -25,6 +27,7 @@ class Log:
         self._kept = 0
         self._dropped = 0
         self._after: float = 0
+        self._closed_pause = 0.002
         self.news = False
 
     def __enter__(self) -> Log:
@@ -53,10 +56,13 @@ class Log:
                 return
             data = os.read(fd, _PIPE)
             if not data:  # all writers closed it; processes may still be running
-                time.sleep(min(left, 0.02))
+                time.sleep(min(left, self._closed_pause))
+                self._closed_pause = min(1.0, 2 * self._closed_pause)
                 return
             if keep:
                 self.add(data)
+            if len(data) < _PIPE:  # let lines collect, and wake early only if the pipe is closed
+                poller.modify(fd, select.POLLHUP)
 
     def drain(self, fd: int) -> None:
         """Read the rest of the pipe after all writers have exited."""
@@ -109,3 +115,9 @@ class Log:
             gone = self._chunks.popleft()
             self._kept -= len(gone)
             self._dropped += len(gone)
+
+
+def enlarge_pipe(fd: int) -> None:
+    """Let a pipe hold the output between two reads, if the kernel allows it."""
+    with suppress(OSError):
+        fcntl.fcntl(fd, fcntl.F_SETPIPE_SZ, 16 * _PIPE)

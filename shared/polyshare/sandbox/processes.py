@@ -46,30 +46,30 @@ def die_with(parent: int) -> None:
         os._exit(1)
 
 
-def sample(first: int) -> Sample:
-    """Sample `first` and all its descendants."""
-    table: dict[int, tuple[int, int, int, int]] = {}
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            try:
-                with open(f"/proc/{name}/stat", "rb", buffering=0) as file:
-                    fields = file.read(1024).rpartition(b")")[2].split()
-            except (FileNotFoundError, ProcessLookupError):
-                continue
-            ticks = sum(int(field) for field in fields[11:15])  # utime, stime, cutime, cstime
-            table[int(name)] = (int(fields[1]), int(fields[17]), int(fields[21]), ticks)
-    children: dict[int, list[int]] = {}
-    for pid, (parent, *_) in table.items():
-        children.setdefault(parent, []).append(pid)
-    members = []
-    queue = [first] if first in table else []
-    while queue:
-        pid = queue.pop()
-        members.append(pid)
-        queue += children.get(pid, ())
-    rows = [table[pid] for pid in members]
-    memory = sum(row[2] for row in rows) * _PAGE
-    return Sample(tuple(members), sum(row[1] for row in rows), memory, sum(row[3] for row in rows) / _HERTZ, memory)
+class Sampler:
+    """Samples one job repeatedly. It reads the machine's other processes only once: they can't join the job."""
+
+    def __init__(self) -> None:
+        self._others: set[tuple[str, int]] = set()  # name and inode in /proc: a reused PID has a new inode
+
+    def sample(self, first: int) -> Sample:
+        """Sample `first` and all its descendants."""
+        with os.scandir("/proc") as entries:
+            listed = {(entry.name, entry.inode()) for entry in entries if entry.name.isdigit()}
+        self._others &= listed
+        unknown = {int(entry[0]): entry for entry in listed - self._others}
+        table = {pid: fields for pid in unknown if (fields := _stat(pid))}
+        children: dict[int, list[int]] = {}
+        for pid in table.keys() - {first}:
+            children.setdefault(int(table[pid][1]), []).append(pid)
+        members = [first, *_descendants(children, [first])] if first in table else []
+        if children:  # a process whose parent has just ended stays unknown
+            roots = [0, *(int(name) for name, _ in self._others)]
+            self._others.update(unknown[pid] for pid in _descendants(children, roots))
+        rows = [table[pid] for pid in members]
+        memory = sum(int(row[21]) for row in rows) * _PAGE
+        ticks = sum(int(field) for row in rows for field in row[11:15])  # utime, stime, cutime, cstime
+        return Sample(tuple(members), sum(int(row[17]) for row in rows), memory, ticks / _HERTZ, memory)
 
 
 def shared_memory(first: int | None, pids: Iterable[int] = ()) -> int:
@@ -87,10 +87,10 @@ def shared_memory(first: int | None, pids: Iterable[int] = ()) -> int:
     return max(0, size - sum(_mapped(pid, there.st_dev) for pid in pids))
 
 
-def unlinked(first: int, devices: frozenset[int]) -> int:
+def unlinked(pids: Iterable[int], devices: frozenset[int]) -> int:
     """Bytes of deleted files on these devices that the job still has open or mapped."""
     found: dict[tuple[int, int], int] = {}
-    for pid in sample(first).pids:
+    for pid in pids:
         for folder in ("fd", "map_files"):
             try:
                 names = os.listdir(f"/proc/{pid}/{folder}")
@@ -104,6 +104,23 @@ def unlinked(first: int, devices: frozenset[int]) -> int:
                 if stat.st_nlink == 0 and stat.st_dev in devices:
                     found[stat.st_dev, stat.st_ino] = stat.st_blocks * 512
     return sum(found.values())
+
+
+def _stat(pid: int) -> list[bytes]:
+    """The fields of a process's stat after its name; none if it has ended."""
+    try:
+        with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:
+            return file.read(1024).rpartition(b")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
+        return []
+
+
+def _descendants(children: dict[int, list[int]], roots: list[int]) -> list[int]:
+    """The descendants of these processes, which are removed from `children`."""
+    found = list(roots)
+    for pid in found:  # which grows
+        found += children.pop(pid, ())
+    return found[len(roots) :]
 
 
 def _mapped(pid: int, device: int) -> int:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal, Protocol
+from typing import Literal, NamedTuple, Protocol
 
 from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
@@ -19,6 +19,14 @@ PROGRAMS = "/opt/polyshare/programs"  # the environment's programs, in the sandb
 HOME = "/home/job"
 
 Status = Literal["done", "failed", "time", "memory", "disk", "files", "processes", "cancelled"]
+
+
+class Verdict(NamedTuple):
+    """The reason to end a run; see Finished."""
+
+    status: Status
+    reason: str
+    raisable: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +87,7 @@ class Finished:
     seconds: float
     cpu_seconds: float
     peak_memory: int  # bytes, as sampled; shared pages count once per process
+    raisable: bool = True  # False if a higher limit would not have helped, as when the machine's memory ran out
 
     def out_of_memory(self, limits: Limits) -> Finished:
         """The result if the kernel killed the run because it reached its limit between two samples."""

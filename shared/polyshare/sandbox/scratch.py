@@ -12,8 +12,9 @@ from pathlib import Path
 
 from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.pace import Pace
 from polyshare.sandbox.processes import unlinked
-from polyshare.sandbox.run import Status
+from polyshare.sandbox.run import Verdict
 
 MAX_DEPTH = 64  # of nested folders; each level needs a file descriptor
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC | os.O_NONBLOCK
@@ -25,48 +26,43 @@ class Usage:
 
     size: int = 0
     files: int = 0
-    over: tuple[Status, str] | None = None
+    over: Verdict | None = None
 
 
 class Meter:
-    """Checks a job's folders against its limits repeatedly. `cost` is the duration of the last check in seconds."""
+    """Checks a job's folders against its limits repeatedly."""
 
     def __init__(self, folders: Iterable[Path], limits: Limits) -> None:
-        self._folders = tuple(folders)
-        self._limits = limits
-        self._devices = frozenset(os.stat(folder).st_dev for folder in self._folders)
-        self._free = self._room()
-        self._next_search = 0.0
-        self.cost = 0.0
+        self._folders, self._limits = tuple(folders), limits
+        self._devices = {os.stat(folder).st_dev: folder for folder in self._folders}
+        self._free, _ = self._room()
+        sizes = (disk.f_blocks * disk.f_frsize for disk in map(os.statvfs, self._folders))
+        self._reserve = min(256 * 1024**2, min(sizes) // 100)
+        self._pace = Pace(limits.disk_bytes, limits.files, pause=2.0)
 
-    def check(self, first: int | None) -> tuple[Status, str] | None:
-        """The exceeded limit and a message, if any; `first` is the job's first process, None after its end."""
-        begun = time.monotonic()
+    def is_due(self) -> bool:
+        """Whether it is time for a check. This is cheap."""
+        room, inodes = self._room()
+        return self._pace.is_due(room, inodes) or room < self._reserve
+
+    def check(self, pids: tuple[int, ...] = ()) -> Verdict | None:
+        """The exceeded limit, if any. `pids` are the job's processes while it runs."""
+        begun, (room, _) = time.thread_time(), self._room()
+        if pids and room < self._reserve:
+            return Verdict("disk", "the machine's disk is nearly full: free some space, then try again", False)
         usage = measure(self._folders, self._limits)
-        over = usage.over
-        if over is None and first is not None and begun >= self._next_search:
-            over = self._hidden(first, usage)
-        self.cost = time.monotonic() - begun
-        return over
-
-    def _hidden(self, first: int, usage: Usage) -> tuple[Status, str] | None:
-        room = self._room()
-        if room < self._reserve():
-            return "disk", "the machine's disk is nearly full: free some space, then try again"
-        if self._free - room - usage.size > self._limits.disk_bytes // 8:  # others write to the disk too
-            self._next_search = time.monotonic() + 0.5
-            size = usage.size + unlinked(first, self._devices)
+        size = usage.size
+        if not usage.over and self._free - room - size > self._limits.disk_bytes // 8:  # others write to the disk too
+            size += unlinked(pids, frozenset(self._devices))
             if size > self._limits.disk_bytes:
-                return "disk", _too_big(self._limits) + ", deleted files that it keeps open included"
-        return None
+                return Verdict("disk", _too_big(self._limits) + ", deleted files that it keeps open included")
+        self._pace.record(time.thread_time() - begun, size, usage.files)
+        return usage.over
 
-    def _room(self) -> int:
-        return min((v.f_bavail * v.f_frsize for v in map(os.statvfs, self._folders)), default=0)
-
-    def _reserve(self) -> int:
-        return min(
-            (min(256 * 1024**2, v.f_blocks * v.f_frsize // 100) for v in map(os.statvfs, self._folders)), default=0
-        )
+    def _room(self) -> tuple[int, int]:
+        """Free bytes and inodes."""
+        disks = [os.statvfs(folder) for folder in self._devices.values()]
+        return min(disk.f_bavail * disk.f_frsize for disk in disks), min(disk.f_favail for disk in disks)
 
 
 def measure(folders: Iterable[Path], limits: Limits) -> Usage:
@@ -84,7 +80,11 @@ def measure(folders: Iterable[Path], limits: Limits) -> Usage:
                 os.close(fd)
         except PermissionError as error:  # the job closed one of its folders
             name = Path(error.filename).name
-            return Usage(usage.size, usage.files, ("files", f"nobody can look into one of its folders: {name[:100]!r}"))
+            return Usage(
+                usage.size,
+                usage.files,
+                Verdict("files", f"nobody can look into one of its folders: {name[:100]!r}", False),
+            )
         if usage.over:
             break
     return usage
@@ -97,7 +97,7 @@ def _below(fd: int, usage: Usage, limits: Limits, depth: int) -> Usage:
         for entry in entries:
             files += 1
             if files > limits.files:
-                return Usage(size, files, ("files", f"it made more than {limits.files} files and folders"))
+                return Usage(size, files, Verdict("files", f"it made more than {limits.files} files and folders"))
             try:
                 status = entry.stat(follow_symlinks=False)
             except FileNotFoundError:
@@ -106,10 +106,10 @@ def _below(fd: int, usage: Usage, limits: Limits, depth: int) -> Usage:
                 folders.append(entry.name)
             size += max(status.st_size, status.st_blocks * 512)
             if size >= limits.disk_bytes:  # the kernel truncates files at this size
-                return Usage(size, files, ("disk", _too_big(limits)))
+                return Usage(size, files, Verdict("disk", _too_big(limits)))
     for name in folders:
         if depth >= MAX_DEPTH:
-            return Usage(size, files, ("files", f"its folders are nested deeper than {MAX_DEPTH}"))
+            return Usage(size, files, Verdict("files", f"its folders are nested deeper than {MAX_DEPTH}", False))
         try:
             inner = os.open(name, _FOLDER, dir_fd=fd)
         except FileNotFoundError:

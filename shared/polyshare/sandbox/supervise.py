@@ -12,17 +12,19 @@ import select
 import subprocess
 import time
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Unavailable
-from polyshare.sandbox import scratch
+from polyshare.sandbox import machine, scratch
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.log import Log
-from polyshare.sandbox.processes import Sample, sample, shared_memory
-from polyshare.sandbox.run import Finished, Status
+from polyshare.sandbox.log import Log, enlarge_pipe
+from polyshare.sandbox.pace import Pace
+from polyshare.sandbox.processes import Sample, Sampler, shared_memory
+from polyshare.sandbox.run import Finished, Verdict
 
-_TICK = 0.1  # seconds between samples of processes
+_TICK = 0.1  # seconds between cheap checks; see Pace for the others
 _GRACE = 20.0  # seconds for killing all processes
 
 
@@ -42,21 +44,22 @@ def supervise(
 ) -> Finished:
     """Wait for a job and enforce its limits; returns when all its processes have ended."""
     started = time.monotonic()
-    verdict: tuple[Status, str] | None = None
-    seen = Sample()
-    disk = scratch.Meter(watched.folders, limits)
-    killed_at = next_disk = next_tail = 0.0
-    with Log(log, limits.log_bytes) as kept:
+    verdict: Verdict | None = None
+    processes, disk = _Processes(limits), scratch.Meter(watched.folders, limits)
+    walk: Future[Verdict | None] | None = None  # in a thread: memory is watched while many files are counted
+    killed_at = next_tail = 0.0
+    enlarge_pipe(watched.output)
+    with Log(log, limits.log_bytes) as kept, ThreadPoolExecutor(1) as pool:
         while watched.process.poll() is None:
             now = time.monotonic() - started
             kept.read(watched.output, min(_TICK, max(0.01, now / 2)), keep=verdict is None)
-            first = watched.first()
-            seen = seen.then(sample(first) if first else Sample())
             if verdict is None:
-                verdict = _over(seen, first, limits, now, cancelled)
-                if verdict is None and now >= next_disk:
-                    verdict = disk.check(first)
-                    next_disk = (time.monotonic() - started) + max(_TICK, 5 * disk.cost)
+                verdict = _interruption(limits, now, cancelled) or processes.check(watched.first())
+                if verdict is None and walk is None and disk.is_due():
+                    walk = pool.submit(disk.check, processes.seen.pids)
+                    wait([walk], _TICK / 2)
+                if walk is not None and walk.done():
+                    verdict, walk = verdict or walk.result(), None
                 if now >= next_tail and kept.news:
                     on_log(kept.tail())
                     next_tail = now + 1
@@ -71,47 +74,53 @@ def supervise(
         kept.drain(watched.output)
         os.close(watched.output)
         seconds = time.monotonic() - started
-        verdict = verdict or disk.check(None)
+        verdict = verdict or disk.check()
         code = watched.process.returncode
         last = kept.last_line()
     if verdict is None and code != 0:
-        verdict = ("failed", f"it ended with {_ending(code)}" + (f": {last}" if last else "; it printed nothing"))
-    status, reason = verdict or ("done", "")
-    return Finished(status, reason, code, seconds, seen.cpu_seconds, seen.peak)
-
-
-def _over(
-    seen: Sample, first: int | None, limits: Limits, now: float, cancelled: Callable[[], bool]
-) -> tuple[Status, str] | None:
-    if cancelled():
-        return "cancelled", "it was cancelled"
-    if now > limits.wall_seconds:
-        return (
-            "time",
-            f"it ran longer than its limit of {limits.wall_seconds:.0f} s: give it less to do or a higher limit",
+        verdict = Verdict(
+            "failed", f"it ended with {_ending(code)}" + (f": {last}" if last else "; it printed nothing")
         )
-    if seen.tasks > limits.processes:
-        return "processes", f"it had {seen.tasks} processes and threads; the limit is {limits.processes}"
-    memory = seen.memory + shared_memory(first)
-    if memory > limits.memory_bytes:  # shared pages may have been counted several times
-        memory = shared_memory(first, seen.pids) + seen.confirm()  # in this order, for processes that are ending
-    if memory > limits.memory_bytes:
-        return "memory", f"it used {_size(memory)} of memory; the limit is {_size(limits.memory_bytes)}"
-    if _machine_is_short(limits):
-        return "memory", f"the machine's memory ran out while it used {_size(memory)}; try again when less is running"
+    status, reason, raisable = verdict or Verdict("done", "")
+    return Finished(status, reason, code, seconds, processes.seen.cpu_seconds, processes.seen.peak, raisable)
+
+
+def _interruption(limits: Limits, now: float, cancelled: Callable[[], bool]) -> Verdict | None:
+    if cancelled():
+        return Verdict("cancelled", "it was cancelled")
+    if now > limits.wall_seconds:
+        return Verdict("time", f"it ran longer than its limit of {limits.wall_seconds:.0f} s")
     return None
 
 
-def _machine_is_short(limits: Limits) -> bool:
-    """Whether the machine is nearly out of memory: then jobs are killed before anything else."""
-    values = {}
-    with open("/proc/meminfo", encoding="ascii") as file:
-        for line in file:
-            name, _, rest = line.partition(":")
-            values[name] = int(rest.split()[0]) * 1024
-            if name == "MemAvailable":
-                break
-    return values.get("MemAvailable", limits.memory_bytes) < min(256 * 1024**2, values["MemTotal"] // 50)
+class _Processes:
+    """Checks a job's memory and tasks against its limits repeatedly. Address space that is only reserved is free."""
+
+    def __init__(self, limits: Limits) -> None:
+        self._limits, self._sampler = limits, Sampler()
+        self._pace = Pace(limits.memory_bytes, limits.processes, pause=0.5)
+        self.seen = Sample()
+
+    def check(self, first: int | None) -> Verdict | None:
+        limits, (total, available) = self._limits, machine.memory()
+        reserve = min(256 * 1024**2, total // 50)
+        if first is None or not (self._pace.is_due(available, -machine.tasks()) or available < 4 * reserve):
+            return None
+        begun = time.thread_time()
+        seen = self.seen = self.seen.then(self._sampler.sample(first))
+        if seen.tasks > limits.processes:
+            return Verdict("processes", f"it had {seen.tasks} processes and threads; the limit is {limits.processes}")
+        memory = seen.memory + shared_memory(first)
+        if memory > limits.memory_bytes:  # shared pages may have been counted several times
+            memory = shared_memory(first, seen.pids) + seen.confirm()  # in this order, for processes that are ending
+        self._pace.record(time.thread_time() - begun, memory, seen.tasks)
+        if memory > limits.memory_bytes:
+            return Verdict("memory", f"it used {_size(memory)} of memory; the limit is {_size(limits.memory_bytes)}")
+        # Jobs end before the kernel kills anything else, and the largest job first.
+        if available < reserve * min(4, 1 + 6 * memory / total):
+            reason = f"the machine's memory ran out while it used {_size(memory)}; try again when less is running"
+            return Verdict("memory", reason, raisable=False)
+        return None
 
 
 def _size(count: int) -> str:

@@ -18,7 +18,7 @@ from types import TracebackType
 from polyshare.errors import Invalid
 from polyshare.translation import untrusted_files
 
-_PAUSE = 0.01  # seconds between checks for an answer
+_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 0.25  # seconds between checks for an answer
 
 # Runs the program on a folder of requests and an out folder until it ends, or until the function returns True. Raises
 # an error if the program fails.
@@ -93,12 +93,13 @@ class Session:
         return requests, out
 
     def _wait(self, running: Future[None], answer: Path) -> None:
+        started = time.monotonic()
         while not os.path.lexists(answer):
             if running.done():
                 running.result()
                 if not os.path.lexists(answer):
                     raise Invalid("it ended without an answer")
-            time.sleep(_PAUSE)
+            time.sleep(min(_LONGEST_PAUSE, max(_SHORTEST_PAUSE, (time.monotonic() - started) / 20)))
 
 
 def _send(requests: Path, number: int, files: Mapping[str, Path]) -> None:
