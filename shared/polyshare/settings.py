@@ -68,9 +68,9 @@ class Settings:
     url_seconds: int = 300  # lifetime of a presigned URL
     hung_seconds: int = 900  # after this time, a hanging request can no longer write
     upload_seconds: int = 86_400  # after which an upload expires if its client has stopped
-    job_seconds: int = 3600
+    job_seconds: int = 0  # time limit of jobs that don't ask; 0: an hour, and more for large inputs
     job_limits: Mapping[str, Any] = field(default_factory=dict)  # of trainings that don't ask: {"cpus": 2, "gpus": 1}
-    job_maxima: Mapping[str, Any] = field(default_factory=dict)  # that a training can ask for, by the same names
+    job_maxima: Mapping[str, Any] = field(default_factory=dict)  # that a job can ask for, by the same names
     organisation_maxima: Mapping[str, Any] = field(default_factory=dict)  # running at a time: {"jobs": 4, "gpus": 2}
     most_upload_bytes: int = 5 * 1024**4
 

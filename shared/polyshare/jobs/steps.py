@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import logging
+import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -13,7 +14,7 @@ import httpx
 
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.errors import Invalid, PolyshareError, Unavailable
-from polyshare.jobs import contract, outputs, results, transfer
+from polyshare.jobs import contract, outputs, results, sizing, transfer
 from polyshare.jobs.channels import CODE
 from polyshare.jobs.ingest import ingest
 from polyshare.jobs.job import Job
@@ -22,10 +23,10 @@ from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter
 from polyshare.sandbox import environment, gpus
 from polyshare.sandbox.choose import choose
-from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
 
 _ENTRY = ("path", "size", "digest", "parts")
+TRANSLATION_RUNS = 3  # at a time, with one thread each: converter, gate, native run
 BUILDER = "urn:polyshare:runner:local:1"
 _log = logging.getLogger("polyshare.runner")
 
@@ -42,6 +43,12 @@ class Place:
     prepare: Callable[[str, Path, Callable[[str], None]], Prepared] = environment.prepare
     builder: str = BUILDER
     concurrent: bool = True  # whether runs of a job can be parallel
+    spare_cores: tuple[int, ...] = ()  # for a job that can use more than its own
+    capacity: sizing.Capacity | None = None  # None on a cluster
+
+    def cores_for(self, count: int) -> frozenset[int]:
+        """The job's own cores, and spare ones up to this number."""
+        return self.cores.union(self.spare_cores[: max(0, count - len(self.cores))])
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,7 +166,7 @@ class _Attempt:
         self._stopped = stopped
         self._action = job.action
         self._probed: Sandbox | None = None
-        self._limits = Limits.from_json(document.get("limits") or {})
+        self._limits = sizing.limits_of(document, place.capacity, len(place.cores) or 1)
         self._layout = contract.Layout(place.work)
         self._log = log_path(place.work)
         self._log.parent.mkdir(exist_ok=True)
@@ -204,7 +211,7 @@ class _Attempt:
         code = self._layout.code.is_dir()
         environ = contract.environ(parameters, named, self._limits, program, code=code)
         mounts = contract.mounts(self._layout, named)
-        run = Run(prepared, command, mounts, environ, self._limits, self._log, self._place.cores)
+        run = Run(prepared, command, mounts, environ, self._limits, self._log, self._place.cores_for(self._limits.cpus))
         if self._place.gpus:
             devices, more = gpus.with_shared(self._place.gpus), gpus.environ()
             run = replace(run, devices=devices, mounts=(*mounts, *gpus.mounts()), environ=environ | more)
@@ -220,6 +227,10 @@ class _Attempt:
     def _train(self) -> dict[str, Any]:
         run = self.before().run
         sandbox = self._sandbox(self._record.environment)
+        if 0 < len(run.cores) < run.limits.cpus:
+            gap = f"--cpus is {run.limits.cpus}, but the threads share the {len(run.cores)} available on this machine"
+            self._record.gaps = (*self._record.gaps, gap)
+            self._report.say(f"{gap}\n")
         self._report.stage("running")
         return self._after(self._execute(sandbox, run))
 
@@ -227,6 +238,7 @@ class _Attempt:
         self._report.stage("publishing")
         report = self._publish(self._log.parent, "there is no log")
         if finished.status != "done":
+            finished = sizing.with_advice(finished, self._document, self._limits)
             reason = results.failure(self._layout) if finished.status == "failed" else ""
             return self.failure(f"the training failed: {reason or finished.reason}", report)
         try:
@@ -264,7 +276,8 @@ class _Attempt:
             return prepared
 
         def execute(run: Run, ended: Callable[[], bool] = never) -> Finished:
-            return self._execute(sandbox, run, ended)
+            finished = self._execute(sandbox, replace(run, cores=self._place.cores_for(TRANSLATION_RUNS)), ended)
+            return sizing.with_advice(finished, self._document, self._limits)
 
         known = next((one for one in map(self._layout.channel, ("test", "train")) if one.is_dir()), None)
         try:
@@ -354,7 +367,10 @@ class _Attempt:
         return finished
 
     def _publish(self, folder: Path, missing: str) -> list[Entry]:
-        found = outputs.collect(folder, most_bytes=self._limits.disk_bytes)
+        found = outputs.collect(folder, most_bytes=sys.maxsize)
+        if (size := sum(output.size for output in found)) > self._limits.disk_bytes:
+            advice = sizing.advice("disk", self._document, self._limits)
+            raise Invalid(f"the outputs have {size} bytes; the limit is {self._limits.disk_bytes}. {advice}")
         if not found:
             raise Invalid(missing)
         entries = list(outputs.manifest(folder, found).entries)

@@ -17,9 +17,10 @@ from polyshare.domain.assets import Action, Kind, State
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.job import Job as Attempt
+from polyshare.jobs.sizing import limits_of
+from polyshare.operations import job_limits
 from polyshare.operations.jobs import readable_inputs
 from polyshare.operations.results import fail
-from polyshare.sandbox.limits import Limits
 from polyshare.settings import function_url
 from polyshare.telemetry.tracing import continue_trace
 
@@ -52,7 +53,7 @@ def start(ports: Ports, job: str, *, lost: int | None = None) -> bool:
         if not _may_start(connection, row, asset):
             return False
         problem = None if row.action is Action.INGEST else _lost_input(connection, row, asset, now)
-        requires = _requires(connection, row, asset)
+        requires = _requires(connection, ports, row, asset)
         if requires["gpu_type"] not in ("", *ports.settings.gpu_types):
             problem = f"this registry has no GPUs of type {requires['gpu_type']!r} any more"
         requires |= {f"most_{name}": str(most) for name, most in ports.settings.organisation_maxima.items()}
@@ -120,13 +121,16 @@ def _may_start(connection: sa.Connection, row: Job, asset: Asset) -> bool:
 
 
 def _most_seconds(ports: Ports, asset: Asset) -> float:
-    return float((asset.request or {}).get("limits", {}).get("wall_seconds", ports.settings.job_seconds))
+    return float((asset.request or {}).get("limits", {}).get("wall_seconds", ports.settings.job_seconds or 3600))
 
 
-def _requires(connection: sa.Connection, row: Job, asset: Asset) -> dict[str, str]:
+def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, str]:
     """What the job needs from its runner: see jobs.job.Job."""
     request = asset.request or {}
-    limits = Limits.from_json(request.get("limits") or {})
+    chosen, estimates = request.get("limits") or {}, job_limits.estimates(connection, asset.id)
+    maxima = job_limits.maxima(ports.settings, row.action)
+    limits = limits_of({"limits": chosen, "estimates": estimates, "maxima": maxima})
+    useful = min(estimates["cpus"], maxima.get("cpus", estimates["cpus"])) if row.action is Action.TRAIN else 1
     linked = sa.select(parents.c.parent).where(parents.c.asset == asset.id)
     read = sa.or_(files.c.asset == asset.id, files.c.asset.in_(linked)) & (files.c.part != "report")
     inputs = int(connection.scalar(sa.select(sa.func.sum(files.c.size)).where(read)) or 0)
@@ -135,6 +139,7 @@ def _requires(connection: sa.Connection, row: Job, asset: Asset) -> dict[str, st
     copies = 4 if row.action is Action.TRANSLATE else 1  # of the model, in each format that it goes through
     return {
         "organisation": asset.organisation,
+        **({"cpus": str(limits.cpus)} if "cpus" in chosen else {"useful_cpus": str(useful)}),
         "gpus": str(limits.gpus),
         "gpu_type": request.get("gpu_type", ""),
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),

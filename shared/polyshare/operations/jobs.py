@@ -26,6 +26,7 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.jobs.channels import CODE, channel_files
+from polyshare.operations import job_limits
 from polyshare.operations.access import note, readable, requester
 from polyshare.operations.uploads import Wanted, key_of, parts_key, sign_parts
 from polyshare.ports import Bucket
@@ -44,6 +45,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
                 detail = {"job": job, "for": asset.id}
                 note(connection, requester(row, asset), "read", parent, ports.clock.now(), detail=detail)
         channels = channels_of(connection, ports, row, asset)
+        estimates = job_limits.estimates(connection, asset.id)
     request = asset.request or {}
     document = JobDocument(
         job=job,
@@ -56,6 +58,8 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         program=request.get("program"),
         parameters=request.get("parameters", {}),
         limits=request.get("limits", {}),
+        estimates=estimates,
+        maxima=job_limits.maxima(ports.settings, row.action),
         inputs=inputs_of(request),
         channels={name: [_item_json(ports, item) for item in items] for name, items in channels.items()},
         traceparent=row.traceparent or "",

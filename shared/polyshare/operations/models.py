@@ -25,6 +25,7 @@ from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, State
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata, check_fields
 from polyshare.errors import Conflict, Erased, Invalid, PolyshareError
+from polyshare.operations import job_limits
 from polyshare.operations.access import UNACKNOWLEDGED, find, readable, requester
 from polyshare.operations.declare import Declaration, declare, inline_files, manifest_of
 from polyshare.operations.environments import pin
@@ -76,6 +77,7 @@ def register_model(
         raise Invalid(f"the source has no file {body.program!r}: set program to the file to run")
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())
+        limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
     environment = pin(ports, caller, body.image)
     request = {
         "schema": "polyshare/training/1",
@@ -83,7 +85,7 @@ def register_model(
         "program": body.program if source.entries else None,
         "parameters": parameters,
         "inputs": {channel: _commitment(parent) for channel, parent in linked.items()},
-        "limits": _limits(ports.settings, body),
+        "limits": limits,
         **_gpu_type(ports.settings, body),
         "translate": body.translate,
         "allow_revoked": body.allow_revoked,
@@ -130,6 +132,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
                 .where(assets.c.erased.is_(None), readable(caller, now))
                 .order_by(parents.c.role != "test", parents.c.position),
             )  # its rows are inputs of the comparison, if the caller has read access
+        limits = job_limits.requested(connection, ports.settings, body, [one.id for one in (model, dataset) if one])
     translator = named(_framework(model))
     if body.opset is not None and body.opset > translator.opset:
         raise Invalid(
@@ -146,7 +149,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             "model": _commitment(model),
             **({"dataset": _commitment(dataset)} if dataset is not None else {}),
         },
-        "limits": {"wall_seconds": ports.settings.job_seconds},
+        "limits": limits,
         "allow_revoked": body.allow_revoked,
     }
     with ports.catalogue.reading() as connection:
@@ -234,19 +237,6 @@ def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
     """Whether an earlier request for a translation covers this one, so that its result can be reused."""
     same = all(earlier.get(name) == request.get(name) for name in ("schema", "environment", "gate", "opset", "dtype"))
     return same and earlier["inputs"].items() >= request["inputs"].items()
-
-
-def _limits(settings: Settings, body: RegisterModel) -> dict[str, float]:
-    """The limits of a training: requested ones, else the operator's. Raises Invalid above the operator's maxima."""
-    wanted = {"wall_seconds": body.seconds, "memory_bytes": body.memory, "disk_bytes": body.disk}
-    wanted |= {"cpus": body.cpus, "gpus": body.gpus}
-    chosen = {"wall_seconds": settings.job_seconds, **settings.job_limits}
-    chosen |= {name: value for name, value in wanted.items() if value is not None}
-    for name, value in chosen.items():
-        most = settings.job_maxima.get(name)
-        if most is not None and value > most:
-            raise Invalid(f"a training can have at most {most} {name.replace('_', ' ')} here, not {value}")
-    return chosen
 
 
 def _gpu_type(settings: Settings, body: RegisterModel) -> dict[str, str]:

@@ -149,6 +149,10 @@ def _supervise(
             impatient and not any(reason in problem for reason in _PULLING)
         ):
             api.delete(JOBS, name)
+            if "Insufficient memory" in problem:
+                problem += f" Try a --memory below {limits.memory_bytes // 1024**2}M."
+            if "Insufficient cpu" in problem and limits.cpus > 1:
+                problem += f" Try --cpus below {limits.cpus}."
             return Outcome(Finished("failed", f"it could not be started: {problem}", None, 0, 0, 0))
     elif pod is not None and (running := _state(pod, RUN).get("running")):
         if time.time() - _time(running["startedAt"]) > limits.wall_seconds:
@@ -191,7 +195,7 @@ def _failure(pod: Object, ended: Object, limits: Limits) -> tuple[Status, str]:
     reason, message = pod["status"].get("reason"), str(pod["status"].get("message") or "")
     if reason == "DeadlineExceeded":
         wall = f"{limits.wall_seconds:.0f} s"
-        return "time", f"it ran longer than its limit of {wall}: give it less to do or a higher limit"
+        return "time", f"it ran longer than its limit of {wall}"
     if reason == "Evicted" and "exceed" in message:  # the pod's own limit; a node short of disk says otherwise
         return "disk", f"it wrote more than its limit of {limits.disk_bytes} bytes: {message.strip()}"
     disrupted = "deletionTimestamp" in pod["metadata"] or any(c["type"] == "DisruptionTarget" for c in _conditions(pod))

@@ -1,0 +1,100 @@
+"""The limits of a job: requested ones, else defaults that follow its inputs and the runner's machine.
+
+Nothing that can change a result depends on the machine's load: the number of threads is the same on every run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import Finished, Status
+
+OPTIONS = {
+    "wall_seconds": "--time",
+    "memory_bytes": "--memory",
+    "disk_bytes": "--disk",
+    "cpus": "--cpus",
+    "gpus": "--gpus",
+}
+_RAISED_BY = {  # by the status of a run
+    "time": "wall_seconds",
+    "memory": "memory_bytes",
+    "disk": "disk_bytes",
+    "files": "disk_bytes",
+    "processes": "cpus",
+}
+_GIB = 1024**3
+_UNIT = 64 * 1024**2  # of unpacked inputs
+_DISK_PER_FILE = 256 * 1024
+_CLUSTER_MAXIMA = {"memory_bytes": 8 * _GIB, "disk_bytes": 64 * _GIB}  # of defaults: a pod has to fit a usual node
+_SMALLEST = Limits()
+
+
+@dataclass(frozen=True, slots=True)
+class Capacity:
+    """The memory and the free disk space of a runner's machine, in bytes."""
+
+    memory: int
+    disk: int
+
+
+def estimate(unpacked_bytes: int) -> dict[str, int]:
+    """Limits for inputs of this size. It is rounded to a power of two: readers of a model see its limits."""
+    units = (1 << (unpacked_bytes // _UNIT).bit_length()) // 2
+    return {
+        "memory_bytes": _SMALLEST.memory_bytes + 16 * _UNIT * units,
+        "disk_bytes": _SMALLEST.disk_bytes + 4 * _UNIT * units,
+        "wall_seconds": 3600 * min(1 + units, 24),
+        "cpus": min(1 + units, 8),
+    }
+
+
+def limits_of(document: Mapping[str, Any], capacity: Capacity | None = None, cores: int = 1) -> Limits:
+    """The limits for a job's document (api.JobDocument). Raises Invalid.
+
+    On one machine, a limit reserves nothing, so defaults are generous. A cluster, which has no `capacity`, reserves
+    what a job may use. `cores` is the number that the runner gave the job.
+    """
+    estimates = {**estimate(0), **document.get("estimates", {})}
+    memory, disk, maxima = estimates["memory_bytes"], estimates["disk_bytes"], document.get("maxima", {})
+    if capacity is None:
+        maxima = {**_CLUSTER_MAXIMA, **maxima}
+    else:
+        memory = max(_SMALLEST.memory_bytes, _share(capacity.memory, memory))
+        disk = max(_SMALLEST.disk_bytes, _share(capacity.disk, disk))
+    defaults = {"memory_bytes": memory, "disk_bytes": disk, "cpus": cores}
+    chosen = {name: min(value, maxima.get(name, value)) for name, value in defaults.items()}
+    chosen |= document.get("limits") or {}
+    limits = Limits.from_json(chosen)
+    processes = 1024 if document.get("action") == "translate" else 128 * (1 + limits.cpus)
+    files = max(_SMALLEST.files, limits.disk_bytes // _DISK_PER_FILE)
+    return Limits.from_json({"processes": processes, "files": files, **chosen})
+
+
+def with_advice(finished: Finished, document: Mapping[str, Any], limits: Limits) -> Finished:
+    """If a run exceeded a limit, add to its reason how to raise that limit."""
+    if finished.status not in _RAISED_BY or not finished.raisable:
+        return finished
+    return replace(finished, reason=f"{finished.reason.rstrip('.')}. {advice(finished.status, document, limits)}")
+
+
+def advice(exceeded: Status, document: Mapping[str, Any], limits: Limits) -> str:
+    """A sentence that names the option or setting which raises a limit of this job."""
+    name, is_translation = _RAISED_BY[exceeded], document.get("action") == "translate"
+    if exceeded in (document.get("limits") or {}):  # files and processes, which only the operator can set
+        return f'The operator can raise "{exceeded}" in POLYSHARE_JOB_LIMITS'
+    if is_translation and exceeded == "processes":
+        return "This limit is fixed: save the model with fewer workers, such as n_jobs=1"
+    command = "polyshare translate" if is_translation else "polyshare model add"
+    text = f"To raise the limit, run {command} with a higher {OPTIONS[name]}"
+    if getattr(limits, name) >= document.get("maxima", {}).get(name, float("inf")):
+        text += f', after the operator has raised "{name}" in POLYSHARE_JOB_MAXIMA'
+    return text
+
+
+def _share(total: int, wanted: int) -> int:
+    """Half of `total`, and up to seven eighths if more is wanted, in whole GiB."""
+    return min(max(total // 2, wanted), total * 7 // 8) // _GIB * _GIB

@@ -1,0 +1,60 @@
+"""The registry's part in the limits of jobs: the operator's settings and the size of the inputs. See jobs.sizing."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+import sqlalchemy as sa
+
+from polyshare.api import RegisterModel, Translate
+from polyshare.catalogue.tables import assets, files, parents
+from polyshare.domain.assets import Action, Kind
+from polyshare.errors import Invalid
+from polyshare.jobs import sizing
+from polyshare.settings import Settings
+
+_UNCOMPRESSED = ("csv", "tsv", "txt", "json", "jsonl", "ndjson", "npy")
+_EXPANSION = 10  # assumed for a dataset's other files: gzip, zip, Parquet, xlsx, images, and packs of them
+
+
+def requested(
+    connection: sa.Connection, settings: Settings, body: RegisterModel | Translate, inputs: Collection[str]
+) -> dict[str, float]:
+    """The limits in a job's request: the caller's, else the operator's. Raises Invalid above the operator's maxima."""
+    is_training = isinstance(body, RegisterModel)
+    allowed = maxima(settings, Action.TRAIN if is_training else Action.TRANSLATE)
+    seconds = settings.job_seconds or _estimate(connection, inputs)["wall_seconds"]
+    chosen: dict[str, float] = {"wall_seconds": min(seconds, allowed.get("wall_seconds", seconds))}
+    wanted = {"wall_seconds": body.seconds, "memory_bytes": body.memory, "disk_bytes": body.disk}
+    if isinstance(body, RegisterModel):
+        chosen |= settings.job_limits
+        wanted |= {"cpus": body.cpus, "gpus": body.gpus}
+    chosen |= {name: value for name, value in wanted.items() if value is not None}
+    for name, value in chosen.items():
+        if value > allowed.get(name, value):
+            raise Invalid(
+                f"a {'training' if is_training else 'translation'} can have at most {allowed[name]} "
+                f"{name.replace('_', ' ')} here, not {value}: lower {sizing.OPTIONS.get(name, 'POLYSHARE_JOB_LIMITS')}"
+                f', or ask the operator to raise "{name}" in POLYSHARE_JOB_MAXIMA'
+            )
+    return chosen
+
+
+def maxima(settings: Settings, action: Action) -> dict[str, int]:
+    """The operator's maxima. A translation always gets the smallest defaults, which its converters need."""
+    least = sizing.estimate(0) if action is Action.TRANSLATE else {}
+    least |= {"wall_seconds": settings.job_seconds} if least and settings.job_seconds else {}
+    return {name: max(int(most), least.get(name, 0)) for name, most in settings.job_maxima.items() if most is not None}
+
+
+def estimates(connection: sa.Connection, asset: str) -> dict[str, int]:
+    """The limits that suit the inputs of an asset's job."""
+    return _estimate(connection, connection.scalars(sa.select(parents.c.parent).where(parents.c.asset == asset)).all())
+
+
+def _estimate(connection: sa.Connection, inputs: Collection[str]) -> dict[str, int]:
+    suffixes = (sa.func.lower(files.c.path).endswith(f".{suffix}") for suffix in _UNCOMPRESSED)
+    size = sa.case((sa.or_(assets.c.kind != Kind.DATASET, *suffixes), files.c.size), else_=files.c.size * _EXPANSION)
+    query = sa.select(sa.func.sum(size)).join_from(files, assets, files.c.asset == assets.c.id)
+    query = query.where(files.c.asset.in_(inputs), files.c.part.in_(("content", "result")))
+    return sizing.estimate(int(connection.scalar(query) or 0))

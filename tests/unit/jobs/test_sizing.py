@@ -1,0 +1,108 @@
+"""Default limits, and the options that errors about limits name."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import httpx
+import msgspec
+import pytest
+
+from polyshare.catalogue.tables import assets, files
+from polyshare.domain.assets import Action
+from polyshare.errors import Invalid
+from polyshare.jobs.sizing import Capacity, advice, limits_of
+from polyshare.jobs.steps import Place, perform
+from polyshare.operations.jobs import begin
+from polyshare.sandbox import environment, machine
+from polyshare.sandbox.limits import Limits
+from tests.support.job_platform import Platform
+from tests.support.world import World
+
+MIB, GIB = 1024**2, 1024**3
+SERVER = Capacity(memory=64 * GIB, disk=1000 * GIB)
+
+
+def document_for(path: str, size: int, action: str = "train", **settings: Any) -> dict[str, Any]:
+    """The document of a job whose dataset has files with this suffix, and this size together."""
+    world, count = World("sizing", settings), -(-size // (16 * MIB))
+    dataset = world.dataset({f"{n}{path}": b"%d" % n for n in range(count)}).id
+    model = world.imported(metadata={"framework": "sklearn"}).id
+    world.settle()
+    with world.catalogue.transaction() as connection:
+        connection.execute(files.update().where(files.c.asset == dataset).values(size=size // count))
+    if action == "train":
+        world.model(dataset)
+    else:
+        world.post("translate", "/", {"model": model, "example": dataset})
+    world.deliver()
+    (job,) = world.runner.queue.values()
+    return dict(msgspec.to_builtins(begin(world.ports, job.id, job.token, job.attempt)))
+
+
+@pytest.mark.parametrize("action", ["train", "translate"])
+@pytest.mark.parametrize(
+    ("path", "size", "gib", "hours"),
+    [(".csv", 1000, 2, 1), (".CSV", 128 * MIB, 4, 3), (".csv.gz", 32 * MIB, 6, 5), (".jpg", 512 * MIB, 8, 24)],
+)
+def test_defaults_follow_the_unpacked_inputs(action: str, path: str, size: int, gib: int, hours: int) -> None:
+    limits = limits_of(document_for(path, size, action))
+    assert (limits.memory_bytes, limits.wall_seconds) == (gib * GIB, hours * 3600)
+
+
+def test_defaults_follow_the_machine() -> None:
+    small = limits_of(document_for(".csv", 1000), SERVER)
+    assert (small.memory_bytes, small.disk_bytes) == (32 * GIB, 500 * GIB)
+    assert limits_of(document_for(".parquet", 512 * MIB), SERVER).memory_bytes == 56 * GIB
+    assert limits_of({"limits": {"cpus": 64}}, SERVER).processes > 64 * 64
+
+
+def test_the_operators_settings_bound_the_defaults() -> None:
+    settings = {"job_seconds": 60, "job_limits": {"disk_bytes": GIB}, "job_maxima": {"memory_bytes": 3 * GIB}}
+    document = document_for(".parquet", 512 * MIB, "train", **settings)
+    limits = limits_of(document, SERVER)
+    assert limits == Limits(memory_bytes=3 * GIB, disk_bytes=GIB, wall_seconds=60)
+    assert "POLYSHARE_JOB_MAXIMA" in advice("memory", document, limits)
+
+
+@pytest.mark.parametrize(
+    ("line", "file"), [("0::/a/b", "a/memory.max"), ("4:memory:/", "memory/memory.limit_in_bytes")]
+)
+def test_a_container_has_only_its_own_memory(tmp_path: Path, line: str, file: str) -> None:
+    (tmp_path / "own").write_text(line)
+    (tmp_path / file).parent.mkdir()
+    (tmp_path / file).write_text(str(MIB))
+    assert machine.usable_memory(tmp_path, tmp_path / "own") == MIB
+
+
+def test_translation_can_request_limits() -> None:
+    world = World("translation", {"job_maxima": {"memory_bytes": 9 * GIB}})
+    model = world.imported(metadata={"framework": "sklearn"}).id
+    with pytest.raises(Invalid, match=r"lower --memory, .* POLYSHARE_JOB_MAXIMA"):
+        world.post("translate", "/", {"model": model, "memory": 10 * GIB})
+    found = world.post("translate", "/", {"model": model, "memory": 9 * GIB, "disk": GIB, "seconds": 5})
+    limits = world.row(assets, found.id).request["limits"]
+    assert limits == {"memory_bytes": 9 * GIB, "disk_bytes": GIB, "wall_seconds": 5}
+
+
+@pytest.mark.parametrize(
+    ("program", "ending"),
+    [
+        ("", "a higher --time"),
+        ("kept = b'x' * (200 << 20)", "a higher --memory"),
+        ("for n in range(3): open(str(n), 'w').truncate(30 << 20)", "a higher --disk"),
+        ("for n in range(10_001): open(str(n), 'w')", "a higher --disk"),
+        ("for _ in range(300): threading.Thread(target=time.sleep, args=(60,)).start()", "a higher --cpus"),
+        ("os.makedirs('d/' * 70)", "nested deeper than 64"),
+    ],
+)
+def test_error_names_the_option_that_raises_the_limit(
+    platform: Platform, client: httpx.Client, place: Place, program: str, ending: str
+) -> None:
+    code = {"train.py": f"import os, threading, time\n{program}\ntime.sleep(60)".encode()}
+    limits = {"memory_bytes": 128 * MIB, "disk_bytes": 64 * MIB, "wall_seconds": 60 if program else 1}
+    pinned = environment.resolve("uv:sklearn")
+    job = platform.add(Action.TRAIN, {"train": {"d": b"1"}, "code": code}, environment=pinned, limits=limits)
+    perform(job, client, place)
+    assert platform.completions[job.id]["reason"].endswith(ending)
