@@ -277,7 +277,8 @@ def _started(engine: Engine, limits: Limits, *, capped: bool) -> list[str]:
     if capped:
         # Higher than the supervisor's limit, so that the supervisor reports the reason.
         memory = str(limits.memory_bytes + limits.memory_bytes // 8)
-        arguments += ["--pids-limit", str(limits.most_tasks), "--cpus", str(limits.cpus)]
+        cpus = min(limits.cpus, os.cpu_count() or 1)  # docker refuses more
+        arguments += ["--pids-limit", str(limits.most_tasks), "--cpus", str(cpus)]
         arguments += ["--memory", memory, "--memory-swap", memory]
     return arguments
 

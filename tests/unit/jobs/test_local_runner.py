@@ -18,6 +18,7 @@ from polyshare.jobs.job import Job
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
 from tests.support.job_platform import Platform
+from tests.support.machine import wait_until
 from tests.support.paths import CACHE
 
 # A runner on a machine with one GPU. Any device file will do.
@@ -32,6 +33,7 @@ import json, os, time
 begun = time.time()
 time.sleep(1)
 found = {"from": begun, "to": time.time(), "gpus": os.environ["SM_NUM_GPUS"]}
+found |= {"cores": sorted(os.sched_getaffinity(0)), "threads": os.environ["OMP_NUM_THREADS"]}
 open("/opt/ml/model/times.json", "w").write(json.dumps(found))
 """
 
@@ -76,9 +78,10 @@ def test_organisations_take_turns(platform: Platform, spool: Path, started: list
 
 
 @pytest.mark.slow
-def test_waiting_jobs_cost_little_cpu(spool: Path, started: list[subprocess.Popen[bytes]]) -> None:
+def test_waiting_jobs_cost_little_cpu(platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]) -> None:
+    platform.down, endpoint = sys.maxsize, f"{platform.url}/complete_job"
     for n in range(1000):  # the first tries to reach its registry meanwhile
-        LocalRunner(spool).submit(Job(f"job-{n}", 1, Action.TRAIN, "http://127.0.0.1:1", "secret", time.time() + 600))
+        LocalRunner(spool).submit(Job(f"job-{n}", 1, Action.TRAIN, endpoint, "secret", time.time() + 600))
     started.append(running(spool, 1))
     while not (spool / "running").is_dir() or not any((spool / "running").iterdir()):
         time.sleep(0.1)
@@ -121,3 +124,29 @@ def test_jobs_share_the_only_gpu_one_after_the_other(
         assert times[-1]["gpus"] == count
     assert times[0]["to"] < times[1]["from"]
     assert times[2]["from"] < times[1]["from"], "a job without a GPU does not wait for one"
+
+
+@pytest.mark.parametrize("requires", [{"cpus": "2"}, {}], ids=["current", "queued by 2ee372d"])
+def test_training_runs_on_the_requested_cores(
+    platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]], requires: dict[str, str]
+) -> None:
+    job, cores = train(platform, spool, 0, **requires), len(os.sched_getaffinity(0))
+    platform.jobs[job.id]["limits"]["cpus"] = 2
+    started.append(running(spool, cores))
+    assert platform.wait(job, 300)["outcome"] == "trained"
+    found = json.loads(platform.result(job)["times.json"])
+    assert (len(found["cores"]), found["threads"]) == (min(2, cores), "2")
+
+
+def test_ingest_does_not_wait_for_trainings(
+    platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]
+) -> None:
+    channels = {"train": {"d": b"1"}, "code": {"train.py": b"import time; time.sleep(600)"}}
+    training = platform.add(Action.TRAIN, channels, environment=environment.resolve("uv:sklearn"), wall=600)
+    LocalRunner(spool).submit(training)
+    started.append(running(spool, 1))
+    wait_until(lambda: training.id in platform.reports, 60)
+    ingest = replace(platform.add(Action.INGEST, {"inbox": {"a": b"1"}}), requires={"most_jobs": "1"})
+    LocalRunner(spool).submit(ingest)
+    assert platform.wait(ingest, 30)["outcome"] == "ingested"
+    assert training.id not in platform.completions

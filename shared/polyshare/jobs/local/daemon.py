@@ -1,0 +1,230 @@
+"""The daemon of the local runner: starts a process for each job of the spool, and repeats those that crash."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import fcntl
+import hashlib
+import logging
+import os
+import shutil
+import signal
+import sys
+import time
+from dataclasses import dataclass
+from functools import partial
+from multiprocessing import get_context
+from pathlib import Path
+from types import FrameType
+from typing import TYPE_CHECKING
+
+import httpx
+
+from polyshare.errors import Conflict, Unavailable
+from polyshare.jobs.local.schedule import Grant, Schedule
+from polyshare.jobs.local.spool import Entry, make_spool, read_entries
+from polyshare.jobs.sizing import Capacity
+from polyshare.jobs.steps import Place, give_up, perform
+from polyshare.sandbox import container, environment, machine, scratch
+from polyshare.sandbox.choose import choose
+from polyshare.sandbox.gpus import gpus
+from polyshare.sandbox.processes import die_with
+
+if TYPE_CHECKING:
+    from multiprocessing.context import ForkProcess
+
+MOST_FAILURES = 3  # crashes of a job's process before the job fails
+_POLL = 0.1  # seconds between checks of the spool
+_REREAD = 10.0  # seconds between readings of a spool that has not changed
+_SLOWEST_RETRY = 60.0
+_LATER = 75  # exit status for a retry: EX_TEMPFAIL of sysexits.h
+_FORK = get_context("fork")  # safe: the daemon has one thread
+_log = logging.getLogger("polyshare.runner")
+
+
+@dataclass(slots=True)
+class _Tries:
+    """The failed attempts to run a job's process."""
+
+    again: float = 0.0  # earliest next start
+    pause: float = 0.25  # seconds; doubles with each failure
+    failures: int = 0
+    reason: str = ""  # of the last failure
+
+
+class Daemon:
+    """Runs the jobs of a spool, as their `Schedule` admits them.
+
+    Each job has its own process, which enforces limits and reads outputs. So a hostile file that blocks or kills this
+    process does not affect other jobs.
+    """
+
+    def __init__(self, spool: Path, cache: Path, slots: int | None = None, gpus: tuple[Path, ...] = ()) -> None:
+        self._spool, self._cache, self._gpus = spool, cache, gpus
+        self._schedule = Schedule(os.sched_getaffinity(0), slots, gpus)
+        self._idle_ticks = machine.idle_ticks()  # at the last reading of the spool
+        self._changed = self._next_reading = 0.0  # the spool's time of modification; a monotonic time
+        self._owner = hashlib.sha256(str(spool.resolve()).encode()).hexdigest()[:16]
+        self._ending = False
+        self._entries: dict[str, Entry] = {}  # by file name
+        self._running: dict[str, ForkProcess] = {}  # by spool name
+        self._tries: dict[str, _Tries] = {}  # by spool name
+
+    def run(self) -> None:
+        """Run jobs until stop() is called. Raises Conflict if another daemon uses this spool."""
+        import polyshare.translation.pipeline  # noqa: F401 - import once, before the forks
+
+        make_spool(self._spool)
+        with open(self._spool / "lock", "w") as lock:
+            try:
+                fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)  # jobs would inherit a lock by flock
+            except BlockingIOError as error:
+                raise Conflict(f"another runner uses {self._spool}: stop it first") from error
+            self._clean()
+            with contextlib.suppress(OSError):  # a shared cache may be read-only
+                environment.keep_sources(self._cache)
+            with httpx.Client(trust_env=False) as client:  # each job's process uses its own copy
+                while not self._ending:
+                    self._look(client)
+                    time.sleep(_POLL)
+            for one in self._running.values():
+                one.terminate()
+            for one in self._running.values():
+                one.join(timeout=30)
+
+    def stop(self) -> None:
+        """Stop soon. Running jobs are killed and stay in the spool."""
+        self._ending = True
+
+    def _clean(self) -> None:
+        """Clean up after a killed daemon. Its processes are gone, but containers may still run."""
+        container.remove_leftovers(self._owner)
+        for folder in ("work", "running"):
+            if (self._spool / folder).is_dir():
+                scratch.remove(self._spool / folder)
+            (self._spool / folder).mkdir(mode=0o700)
+        for path in self._spool.glob(".new-*"):
+            path.unlink(missing_ok=True)
+
+    def _look(self, client: httpx.Client) -> None:
+        for name, one in list(self._running.items()):
+            if one.exitcode is not None:
+                self._end(name, one.exitcode)
+        changed, now = self._spool.stat().st_mtime, time.monotonic()
+        if changed == self._changed and now < self._next_reading:
+            return
+        pause = _REREAD if changed == self._changed else 1.0  # a second change may get the same timestamp
+        retries = (tries.again for tries in self._tries.values() if tries.again > now)
+        self._changed, self._next_reading = changed, min([now + pause, *retries])
+        before, self._idle_ticks = self._idle_ticks, machine.idle_ticks()
+        idle = {core: ticks - before.get(core, 0) for core, ticks in self._idle_ticks.items()}
+        for grant in self._schedule.admit(self._waiting(), idle):
+            self._start(grant, client)
+
+    def _waiting(self) -> list[Entry]:
+        entries = list(read_entries(self._spool, known=self._entries))
+        self._entries = {entry.path.name: entry for entry in entries}
+        newest: dict[str, int] = {}
+        for entry in entries:
+            newest[entry.job.id] = max(entry.job.attempt, newest.get(entry.job.id, 0))
+        waiting = []
+        for entry in entries:
+            name = entry.name
+            if entry.job.attempt < newest[entry.job.id] or time.time() > entry.job.deadline:
+                entry.path.unlink(missing_ok=True)  # replaced or expired; a running job notices the missing file
+            elif name not in self._running and self._tries.get(name, _Tries()).again <= time.monotonic():
+                waiting.append(entry)
+        return waiting
+
+    def _start(self, grant: Grant, client: httpx.Client) -> None:
+        name = grant.entry.name
+        (self._spool / "running" / name).touch()
+        self._running[name] = _FORK.Process(target=self._work, args=(grant, client, os.getpid()), name=name)
+        self._running[name].start()
+
+    def _end(self, name: str, code: int) -> None:
+        """Handle the exit of a job's process. A status other than 0 leads to a retry."""
+        del self._running[name]
+        self._schedule.release(name)
+        self._next_reading = 0.0
+        note = self._spool / "running" / name
+        reason = note.read_text("utf-8", errors="replace") or f"its process exited with status {code}"
+        note.unlink()
+        tries = self._tries.setdefault(name, _Tries())
+        if code not in (0, _LATER):
+            tries.failures, tries.reason = tries.failures + 1, reason
+        if code == 0 or tries.failures > MOST_FAILURES:  # if reporting the failure failed too, sweep detects it
+            (self._spool / f"{name}.json").unlink(missing_ok=True)
+            del self._tries[name]
+            return
+        tries.pause = min(2 * tries.pause, _SLOWEST_RETRY)
+        tries.again = time.monotonic() + tries.pause
+        _log.warning("job %s: %s; retry in %.0f s", name, reason, tries.pause)
+
+    def _work(self, grant: Grant, client: httpx.Client, parent: int) -> None:
+        """Run a job in its own process. For a retry, write the reason to the file in `running`."""
+        die_with(parent)
+        entry, name = grant.entry, grant.entry.name
+        work, note = self._spool / "work" / name, self._spool / "running" / name
+        tries = self._tries.get(name, _Tries())
+
+        def cancelled() -> bool:
+            return self._ending or not entry.path.exists()
+
+        try:
+            if work.exists():  # left by a killed process
+                scratch.remove(work)
+            work.mkdir(mode=0o700)
+            place = Place(
+                work,
+                self._cache,
+                grant.cores,
+                partial(choose, owner=self._owner),
+                gpus=grant.gpus,
+                spare_cores=grant.spare_cores,
+                capacity=Capacity(machine.usable_memory(), shutil.disk_usage(work).free),
+            )
+            if entry.gpus > len(self._gpus):
+                needs = f"the training needs {entry.gpus} GPU{'s' * (entry.gpus > 1)}"
+                has = f"this machine has {len(self._gpus) or 'none'} that jobs can use"
+                give_up(entry.job, client, place, f"{needs}, but {has}: train with a lower --gpus, or elsewhere")
+            elif tries.failures < MOST_FAILURES:
+                perform(entry.job, client, place, cancelled=cancelled)
+            else:
+                give_up(entry.job, client, place, f"the runner gave up after {MOST_FAILURES} tries: {tries.reason}")
+            if self._ending:  # the daemon was stopped
+                sys.exit(_LATER)
+        except Unavailable as error:
+            with contextlib.suppress(OSError):  # a full disk may be the reason
+                note.write_text(error.message, "utf-8")
+            sys.exit(_LATER)
+        except Exception as error:
+            _log.exception("job %s", name)
+            note.write_text(f"{type(error).__name__}: {getattr(error, 'strerror', None) or error}"[:1000], "utf-8")
+            sys.exit(1)
+        finally:
+            try:
+                scratch.remove(work)
+            except Unavailable:
+                _log.exception("job %s", name)
+
+
+def main() -> None:
+    """Run the daemon until SIGTERM or SIGINT."""
+    parser = argparse.ArgumentParser(description="Run the jobs of a spool folder.")
+    parser.add_argument("--spool", type=Path, required=True)
+    parser.add_argument("--cache", type=Path, required=True, help="prepared environments")
+    parser.add_argument("--slots", type=int, help="trainings and translations at a time")
+    chosen = parser.parse_args()
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
+    logging.getLogger("httpx").setLevel(logging.WARNING)  # it logs presigned URLs
+    os.umask(0o022)  # sandboxes read mounted files with another uid; the spool itself is private
+    daemon = Daemon(chosen.spool, chosen.cache, chosen.slots, gpus())
+
+    def end(_number: int, _frame: FrameType | None) -> None:
+        daemon.stop()
+
+    signal.signal(signal.SIGTERM, end)
+    signal.signal(signal.SIGINT, end)
+    daemon.run()

@@ -1,0 +1,101 @@
+"""Decides which job starts next, and on which cores and GPUs."""
+
+from __future__ import annotations
+
+import sys
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from polyshare.domain.assets import Action
+from polyshare.jobs.local.spool import Entry
+from polyshare.jobs.steps import TRANSLATION_RUNS
+
+_INGESTS = 2  # at a time
+
+
+@dataclass(frozen=True, slots=True)
+class Grant:
+    """A job with the cores and GPUs that it has for itself."""
+
+    entry: Entry
+    cores: frozenset[int]
+    spare_cores: tuple[int, ...]  # unused when it started
+    gpus: tuple[Path, ...]
+
+
+class Schedule:
+    """Up to `slots` jobs run at a time. They share cores only if there are more slots than cores.
+
+    Organisations take turns. A job that waits for GPUs lets others pass. One that waits for cores lets only those pass
+    that leave it enough. Ingests mostly wait for the store, so they have slots of their own and no cores.
+    """
+
+    def __init__(self, cores: Iterable[int], slots: int | None = None, gpus: tuple[Path, ...] = ()) -> None:
+        self._cores, self._gpus = sorted(cores), gpus
+        self._slots = slots or max(2, len(self._cores) - 1)
+        self._turns: dict[str, int] = {}  # organisation → number of its last start
+        self._running: dict[str, Grant] = {}  # by spool name
+
+    def admit(self, waiting: Sequence[Entry], idle: Mapping[int, int] = {}) -> list[Grant]:
+        """The jobs to start now. Cores with more recent `idle` time are used first."""
+        grants = []
+        for ingests, slots in ((True, min(_INGESTS, self._slots)), (False, self._slots)):
+            queue = [one for one in waiting if one.is_ingest == ingests]
+            running = [one for one in self._running.values() if one.entry.is_ingest == ingests]
+            while len(running) < slots and (entry := self._next(queue, running)):
+                queue.remove(entry)
+                grant = self._running[entry.name] = self._grant(entry, idle)
+                self._turns[entry.organisation] = max(self._turns.values(), default=0) + 1
+                running.append(grant)
+                grants.append(grant)
+        return grants
+
+    def release(self, name: str) -> None:
+        """Free the slot, cores and GPUs of a job."""
+        del self._running[name]
+
+    def _next(self, queue: list[Entry], running: list[Grant]) -> Entry | None:
+        """Jobs of the organisation with the fewest running jobs come first, then of the one that waited longest."""
+        jobs = Counter(one.entry.organisation for one in running)
+        capacity = max(len(self._cores), self._slots)
+        free, gpus = capacity - sum(len(one.cores) for one in running), len(self._free_gpus())
+        for entry in sorted(queue, key=lambda e: (jobs[e.organisation], self._turns.get(e.organisation, 0), e.order)):
+            if gpus < entry.gpus <= len(self._gpus) or not _is_within_maxima(entry, running):
+                continue
+            if (cores := self._core_count(entry)) <= free:
+                return entry
+            passed = sum(len(one.cores) for one in running if one.entry.order > entry.order)
+            free = min(free, capacity - cores - passed)
+        return None
+
+    def _core_count(self, entry: Entry) -> int:
+        """The requested number, else as many as suit the inputs, up to half of the machine. Load has no influence."""
+        if entry.is_ingest:
+            return 0
+        default = min(int(entry.job.requires.get("useful_cpus", 1)), max(1, len(self._cores) // 2))
+        return min(int(entry.job.requires.get("cpus", default)), len(self._cores))
+
+    def _grant(self, entry: Entry, idle: Mapping[int, int]) -> Grant:
+        users = Counter(core for one in self._running.values() for core in one.cores)
+        translations = (one for one in self._running.values() if one.entry.job.action == Action.TRANSLATE)
+        borrowed = {core for one in translations for core in one.spare_cores[: TRANSLATION_RUNS - 1]}
+        cores = sorted(self._cores, key=lambda core: (users[core], core in borrowed, -idle.get(core, 0)))
+        count = self._core_count(entry)
+        spare = tuple(core for core in cores[count:] if not users[core])
+        return Grant(entry, frozenset(cores[:count]), spare, self._free_gpus()[: entry.gpus])
+
+    def _free_gpus(self) -> tuple[Path, ...]:
+        used = {gpu for one in self._running.values() for gpu in one.gpus}
+        return tuple(gpu for gpu in self._gpus if gpu not in used)
+
+
+def _is_within_maxima(entry: Entry, running: list[Grant]) -> bool:
+    """Whether the organisation may run this job now. One that alone exceeds the limit of GPUs runs alone."""
+    own = [one for one in running if one.entry.organisation == entry.organisation]
+    most = entry.job.requires
+    return not own or (
+        len(own) < int(most.get("most_jobs", sys.maxsize))
+        and sum(len(one.gpus) for one in own) + entry.gpus <= int(most.get("most_gpus", sys.maxsize))
+    )

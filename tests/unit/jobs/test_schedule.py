@@ -1,0 +1,51 @@
+"""How jobs share the cores of machines of several sizes."""
+
+from __future__ import annotations
+
+import random
+from pathlib import Path
+
+import pytest
+
+from polyshare.domain.assets import Action
+from polyshare.jobs.job import Job
+from polyshare.jobs.local.schedule import Grant, Schedule
+from polyshare.jobs.local.spool import Entry
+
+
+def entry(number: int, action: Action = Action.TRAIN, **requires: int) -> Entry:
+    job = Job(str(number), 1, action, "", "", 0, {name: str(value) for name, value in requires.items()})
+    return Entry(job, number, Path(f"{number}.json"))
+
+
+@pytest.mark.parametrize("cores", [2, 4, 16, 64])
+def test_every_job_gets_the_requested_cores_for_itself(cores: int) -> None:
+    chance, schedule = random.Random(cores), Schedule(range(cores))
+    sizes = [chance.choice([1, 1, 2, chance.randint(1, cores + 2)]) for _ in range(200)]
+    waiting = [entry(n, cpus=size, organisation=chance.randrange(3)) for n, size in enumerate(sizes)]
+    running: list[Grant] = []
+    while waiting:
+        for grant in schedule.admit(waiting):
+            assert len(grant.cores) == min(cores, sizes[int(grant.entry.name)])
+            assert not any(grant.cores & other.cores for other in running)
+            waiting.remove(grant.entry)
+            running.append(grant)
+        schedule.release(running.pop(chance.randrange(len(running))).entry.name)
+
+
+@pytest.mark.parametrize(("cores", "expected"), [(1, 1), (2, 1), (4, 2), (16, 8), (64, 8)])
+def test_default_cores_follow_the_machine_but_not_its_load(cores: int, expected: int) -> None:
+    _, *grants = Schedule(range(cores)).admit([entry(0), *(entry(n, useful_cpus=8) for n in range(1, 20))])
+    assert {len(grant.cores) for grant in grants} == {expected}
+
+
+def test_small_jobs_pass_a_large_one_only_if_they_do_not_delay_it() -> None:
+    schedule, large, small = Schedule(range(16)), entry(1, cpus=14), [entry(n) for n in range(2, 9)]
+    assert [grant.entry.name for grant in schedule.admit([entry(0, cpus=8), large, *small])] == ["0", "2", "3"]
+    schedule.release("0")
+    assert [grant.entry for grant in schedule.admit([large, *small[2:]])] == [large]
+
+
+def test_job_avoids_cores_that_other_programs_or_translations_use() -> None:
+    _, training = Schedule(range(5)).admit([entry(0, Action.TRANSLATE), entry(1)], idle=dict.fromkeys((1, 2, 3, 4), 9))
+    assert training.cores == {4}
