@@ -115,7 +115,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --only-binary :none: --group formats -o requirements/formats.txt
 	$(LOCK) --group datasets -o requirements/datasets.txt
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
-	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster -o requirements/functions.txt
+	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster --extra tables -o requirements/functions.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
 	$(BIN)/python requirements/programs.py --lock $(PROGRAMS)
 

@@ -1,0 +1,162 @@
+"""Cells that are numbers, with either decimal mark, thousands, a currency or a unit."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from polyshare.data.cells import words
+from polyshare.data.options import Options
+from polyshare.data.report import Unreadable
+from polyshare.data.table import Cells, Table, distinct, flags
+
+_NUMBER = (
+    r"^[-+]?(?:(?:\d+|[1-9]\d{0,2}(?:[G '’]\d{3})+|[1-9]\d?(?:[G]\d\d)+[G]\d{3})(?:[D]\d*)?|[D]\d+)(?:e[-+]?\d+)?$"
+)
+_BY_MARK = {mark: _NUMBER.replace("D", mark).replace("G", other) for mark, other in (".,", ",.")}
+_CURRENCY = r" ?(?:(?:us|r)?\$|[€£¥₹₽₩₺]|eur\b|usd\b|gbp\b|chf\b) ?"
+_UNIT = r"\d ?(?P<unit>%|[a-zμ°][a-zμ°/]{0,9})$"
+_LOOKS_LIKE = re.compile(
+    rf"[-+−(]?(?:{_CURRENCY})?-?(?:\d+(?:[.,'’\s]\d+)*[.,]?|[.,]\d+)(?:e[-+]?\d+)?\s?(?:%|{_CURRENCY})?\)?|[-+]?inf",
+    re.IGNORECASE,
+)
+_SAMPLE = 200  # rows that show how a file writes numbers
+
+
+@dataclass(frozen=True)
+class Numbers:
+    """A column in float64. Missing values and other texts are NaN."""
+
+    values: np.ndarray
+    others: np.ndarray = field(default_factory=lambda: np.zeros(0, np.int64))  # rows with other texts
+    unit: str = ""  # that every number has; percentages are divided by 100
+    assumed: str = ""  # a notice, if only the rest of the file shows the decimal mark
+    ambiguous: Unreadable | None = None  # to raise if the column is used as numbers
+
+
+def looks_like(text: str) -> bool:
+    return len(text) < 64 and _LOOKS_LIKE.fullmatch(text) is not None
+
+
+def read(table: Table, name: str, options: Options) -> Numbers:
+    cells = table.columns[name]
+    found = None
+    if cells.type != pa.string():
+        found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
+    elif _point_is_decimal(table, options):
+        found = _plain(cells)
+    found = found or _spelled(table, name, options)
+    codes = [float(word) for word in options.missing or () if re.fullmatch(r"-?(\d+\.?\d*|inf)", word)]
+    return replace(found, values=np.where(np.isin(found.values, codes), np.nan, found.values)) if codes else found
+
+
+def decimal_mark(table: Table) -> str:
+    """The decimal mark that the first rows of a file show; empty if they show none, or both."""
+    if not table.decimal_marks:
+        heads = (cells[:_SAMPLE] for cells in table.columns.values() if cells.type == pa.string())
+        sample = pa.chunked_array([chunk for cells in heads for chunk in cells.chunks], pa.string())
+        bare = pc.replace_substring_regex(_normal(sample.unique()), f"{_CURRENCY}| ?%", "")
+        table.decimal_marks.append(_shown(*_fits(bare)))
+    return table.decimal_marks[0]
+
+
+def _plain(cells: Cells) -> Numbers | None:
+    """The fast way, for numbers as programs write them."""
+    parts = []
+    gaps = pa.array(("", "NA", "N/A", "?", "null", "NULL"))
+    has_gaps = False
+    for chunk in (cells[:_SAMPLE], *cells[_SAMPLE:].chunks):  # a cast that fails is slow, so start small
+        if not has_gaps:
+            with suppress(pa.ArrowInvalid):
+                parts.append(chunk.cast(pa.float64()).to_numpy())
+                continue
+        has_gaps = True
+        try:
+            parts.append(pc.if_else(pc.is_in(chunk, gaps), "nan", chunk).cast(pa.float64()).to_numpy())
+        except pa.ArrowInvalid:
+            return None
+    return Numbers(np.concatenate(parts))
+
+
+def _spelled(table: Table, name: str, options: Options) -> Numbers:
+    values, codes = distinct(table.columns[name])
+    values = _normal(values)
+    missing = flags(pc.is_in(values, pa.array(words.missing_values(options))))
+    point, comma = _fits(values)
+    unit = ""
+    if not np.all(point | comma | missing):
+        values, unit = _bare(values, codes)
+        point, comma = _fits(values)
+    point, comma = point & ~missing, comma & ~missing
+    as_point, as_comma = _parsed(values, point, "."), _parsed(values, comma, ",")
+    unclear = point & comma & (as_point != as_comma)  # such as 1,234
+    mark, assumed, ambiguous = _shown(point, comma), "", None
+    if unclear.any() and not mark:
+        has_commas = pc.any(pc.match_substring(values.filter(unclear), ",")).as_py()
+        mark = (options.decimal or "") if np.any(point != comma) else _assumed(table, options, has_commas=has_commas)
+        where, sign = table.where(int(np.argmax(unclear[codes])), name), "comma" if has_commas else "point"
+        advice = "--param decimal=point or decimal=comma"
+        if not mark:
+            ambiguous = Unreadable(f"{where}: the {sign} can mark decimals or thousands. Choose with {advice}")
+        elif has_commas == (mark == ".") and not options.decimal:
+            assumed = f"{where}: {sign}s are read as marks of thousands ({advice})"
+    parsed = np.where(comma & (~point | (mark == ",")), as_comma, as_point)
+    for sign, infinity in ((r"\+?", np.inf), ("-", -np.inf)):
+        parsed[flags(pc.match_substring_regex(values, f"^{sign}inf(inity)?$")) & ~missing] = infinity
+    others = np.flatnonzero((np.isnan(parsed) & ~missing)[codes])
+    return Numbers((parsed / 100 if unit == "%" else parsed)[codes], others, unit, assumed, ambiguous)
+
+
+def _point_is_decimal(table: Table, options: Options) -> bool:
+    return _assumed(table, options, has_commas=False) == "."
+
+
+def _assumed(table: Table, options: Options, *, has_commas: bool) -> str:
+    """The decimal mark of a column whose own cells don't show it; empty if nothing does."""
+    is_usual = table.separator == "," if has_commas else table.separator != ";"
+    fallback = "." if is_usual and not has_commas else options.trained_decimal or ("." if is_usual else "")
+    return options.decimal or decimal_mark(table) or fallback
+
+
+def _normal(values: Any) -> Any:
+    if not pc.all(pc.string_is_ascii(values)).as_py():
+        values = pc.replace_substring_regex(pc.utf8_normalize(values, "NFKC"), r"^\s*[−–](\d)", r"-\1")
+    return pc.utf8_lower(pc.utf8_trim(values, " \t\r\n\0\ufeff\u200b"))
+
+
+def _bare(values: Any, codes: np.ndarray) -> tuple[Any, str]:
+    """Numbers without their currency and unit, and the unit. Nothing is removed if these differ from row to row."""
+    values = pc.replace_substring_regex(values, r"^\((.*)\)$", r"-\1")  # as accountants write negative numbers
+    currencies = pc.struct_field(pc.extract_regex(values, f"(?P<sign>{_CURRENCY})"), "sign").drop_null()
+    if len(pc.utf8_trim_whitespace(currencies).unique()) == 1:
+        values = pc.replace_substring_regex(values, f"^(-?){_CURRENCY}|{_CURRENCY}$", r"\1")
+    units = pc.struct_field(pc.extract_regex(values, _UNIT), "unit")
+    different = units.drop_null().unique().to_pylist()
+    if len(different) != 1 or flags(units.is_valid())[codes].sum() <= np.logical_or(*_fits(values))[codes].sum():
+        return values, ""
+    cut = pc.utf8_rtrim_whitespace(pc.utf8_slice_codeunits(values, 0, -len(different[0])))
+    return pc.if_else(units.is_valid(), cut, pc.if_else(pc.equal(values, "0"), "0", "")), different[0]
+
+
+def _fits(values: Any) -> tuple[np.ndarray, np.ndarray]:
+    """Which texts are numbers with a decimal point, and which with a decimal comma."""
+    point, comma = (flags(pc.match_substring_regex(values, pattern)) for pattern in _BY_MARK.values())
+    return point, comma
+
+
+def _shown(point: np.ndarray, comma: np.ndarray) -> str:
+    marks = "." * bool(np.any(point & ~comma)) + "," * bool(np.any(comma & ~point))
+    return marks if len(marks) == 1 else ""
+
+
+def _parsed(values: Any, fits: np.ndarray, mark: str) -> np.ndarray:
+    digits = pc.replace_substring_regex(values.filter(fits), rf"[^-+\de{mark}]", "")
+    found = np.full(len(values), np.nan)
+    found[fits] = pc.replace_substring(digits, mark, ".").cast(pa.float64()).to_numpy()
+    return found

@@ -1,0 +1,74 @@
+"""Cells that are words: missing values, and categories in their different spellings."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+import numpy as np
+
+from polyshare.data.options import Options
+from polyshare.data.table import Cells, distinct
+
+_ERRORS = ("#N/A", "#NA", "#N/A N/A", "#NV", "#DIV/0!", "#VALUE!", "#WERT!", "#REF!", "#NAME?", "#NUM!", "#NULL!")
+_MISSING = frozenset(("", "?", "NA", "N/A", "n/a", "NaN", "nan", "NaT", "null", "NULL", "<NA>", "\\N", *_ERRORS))
+# Among texts, these can be categories: "none" beside "some", "-" beside "+".
+_NOT_A_VALUE = (
+    "-", "--", "---", "–", "—", ".", "..", "...", ":", "*", "??", "none", "nil", "missing", "unknown", "undefined",
+    "n.a.", "n.a", "n.d.", "k.a.", "-nan", "(null)", "(blank)", "not available", "no data",
+)  # fmt: skip
+NO_VALUE = frozenset(word.lower() for word in (*_MISSING, *_NOT_A_VALUE))  # among numbers and dates, in any case
+
+
+def missing_texts(options: Options) -> frozenset[str]:
+    """The words for a missing value among texts."""
+    return _MISSING if options.missing is None else frozenset(("", *options.missing))
+
+
+def missing_values(options: Options) -> frozenset[str]:
+    """The words for a missing value among numbers and dates, in lower case."""
+    return NO_VALUE | {word.lower() for word in options.missing or ()}
+
+
+def read(cells: Cells) -> tuple[list[str], np.ndarray]:
+    """The texts of a column without spaces around them, and for each row the position of its text."""
+    values, codes = distinct(cells)
+    return [text.strip().strip("\0\ufeff\u200b") for text in values.to_pylist()], codes
+
+
+def count(columns: Iterable[Cells], options: Options) -> Counter[str]:
+    """How often each text occurs, without missing values."""
+    found: Counter[str] = Counter()
+    missing = missing_texts(options)
+    for values, codes in map(read, columns):
+        for text, times in zip(values, np.bincount(codes).tolist(), strict=True):
+            if text not in missing:
+                found[text] += times
+    return found
+
+
+def spellings(counts: Counter[str]) -> list[list[str]]:
+    """Texts in groups that mean the same, each with its most frequent spelling first."""
+    groups: dict[str, list[str]] = {}
+    for text in sorted(counts, key=lambda text: (-counts[text], text)):
+        folded = fold(text)
+        is_symbol = len(folded) < 3 and folded.isalpha() and folded not in ("no", "ja", "ok")  # a and A, Co and CO
+        groups.setdefault(unicodedata.normalize("NFC", text) if is_symbol else folded, []).append(text)
+    return list(groups.values())
+
+
+def positions(values: Sequence[str], known: Sequence[str]) -> np.ndarray:
+    """The position in `known` of each value, or of another spelling of it; -1 if there is none."""
+    exact = {text: at for at, text in enumerate(known)}
+    folded: dict[str, int] = {}
+    for text, at in exact.items():
+        folded[fold(text)] = -1 if fold(text) in folded else at
+    return np.array([exact[text] if text in exact else folded.get(fold(text), -1) for text in values], np.int32)
+
+
+def fold(text: str) -> str:
+    """What the spellings of a text have in common."""
+    folded = " ".join(unicodedata.normalize("NFKC", text).casefold().split())
+    return folded[:-2] if folded.endswith(".0") and re.fullmatch(r"-?\d+\.0", folded) else folded

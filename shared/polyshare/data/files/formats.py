@@ -1,0 +1,95 @@
+"""Reads a table or arrays from a file of any supported format."""
+
+from __future__ import annotations
+
+import io
+import re
+import zipfile
+from collections.abc import Collection
+from dataclasses import replace
+from urllib.parse import unquote
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data.files import charsets, delimited, records
+from polyshare.data.files.sources import Source, check_unpacked, naming
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable
+from polyshare.data.table import Table
+
+_NOT_DATA = {
+    rb"\xd0\xcf\x11\xe0": "is an old or encrypted Excel file: save it as xlsx without a password, or as CSV",
+    rb"version https://git-lfs": "is a pointer of Git LFS, not the data: run git lfs pull, and register it again",
+    rb"(?i)(\xef\xbb\xbf)?\s*<(!doctype|html|\?xml)": "is HTML or XML, not a table: download or export it again",
+}
+
+
+def read(
+    source: Source,
+    options: Options,
+    report: Report,
+    expected: Collection[str] = (),
+    *,
+    most: int | None = None,
+    partial: bool = False,
+) -> Table:
+    """The table in a file, or its first `most` rows. Raises Unreadable.
+
+    `expected` are names that its header is likely to have. A `partial` file is only the beginning of a text.
+    """
+    file, data = source.name, source.read(partial=partial)
+    start = bytes(data[:100])
+    for pattern, problem in _NOT_DATA.items():
+        if re.match(pattern, start):
+            raise Unreadable(f"{file} {problem}")
+    with naming(file):
+        if source.suffix == ".parquet" or start.startswith(b"PAR1\x15"):
+            table = records.of_parquet(file, data, report, most)
+        elif start.startswith(b"PK\x03\x04"):
+            from polyshare.data.files import sheets
+
+            table = sheets.read(file, data, options, report, expected, most)
+        else:
+            text = charsets.utf8(file, data, options.charset, report, partial=partial)
+            if source.suffix in (".json", ".jsonl", ".ndjson") or re.match(rb'\s*\[?\s*\{\s*"', bytes(text[:100])):
+                table = records.of_json(file, text, report, most)
+            else:
+                table = delimited.read(file, text, options, report, expected, most)
+    return _with_partitions(table, source)
+
+
+def arrays(source: Source) -> dict[str, np.ndarray]:
+    """The arrays of an .npz file by name; that of an .npy file is X."""
+    with naming(source.name):
+        is_plain = source.member is None and not source.name.lower().endswith(".gz")
+        file = source.path if is_plain else io.BytesIO(source.read())
+        loaded = np.load(file, allow_pickle=False)
+        if isinstance(loaded, np.ndarray):
+            return {"X": loaded}
+        with loaded, zipfile.ZipFile(file) as archive:
+            size = sum(one.file_size for one in archive.infolist())
+            check_unpacked(source.name, size, size)  # sparse arrays have any ratio
+            return dict(loaded)
+
+
+def sample(source: Source) -> np.ndarray | None:
+    """The numbers of a CSV file that is one sample, such as the pixels of an image; None if it has anything else."""
+    text = pa.py_buffer(source.read())
+    try:
+        lines = (line.lstrip("\ufeff") for line in delimited.lines(source.name, text))
+        rows = delimited.records(source.name, lines, ",", Report())
+        return np.array([[float(cell.strip() or "nan") for cell in cells] for _, cells in rows if cells], ndmin=2)
+    except ValueError:
+        return None
+
+
+def _with_partitions(table: Table, source: Source) -> Table:
+    """Spark and pandas keep some columns in the names of folders, such as year=2024."""
+    pairs = (map(unquote, folder.split("=", 1)) for folder in source.folders if "=" in folder[1:])
+    added = {
+        name: pa.chunked_array([pa.repeat(value.replace("__HIVE_DEFAULT_PARTITION__", ""), len(table))])
+        for name, value in pairs
+        if table.has_header and table.find(name) is None
+    }
+    return replace(table, columns=added | table.columns) if added else table

@@ -1,0 +1,143 @@
+"""Makes a table of the rows below a header: without comments, empty rows, repeated headers, totals and footnotes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from polyshare.data.cells import dates, numbers
+from polyshare.data.files.header import Top, is_comment
+from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.table import Cells, Row, Table, check_size, columns_of, flags, texts
+
+TOTAL = re.compile(
+    r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|average|mean|итого|合计|合計):?",
+    re.I,
+)
+_FOOTNOTES = 20  # lines at most
+
+
+def collect(file: str, rows: Iterable[Row], width: int, report: Report) -> tuple[list[Cells], np.ndarray]:
+    """The columns and line numbers of rows. Raises Unreadable at a row of another width."""
+    comments: list[int] = []
+    notes: list[Row] = []  # allowed only at the end
+
+    def ragged(line: int, cells: list[str]) -> Unreadable:
+        return Unreadable(
+            f"{file}, line {line} has {counted(len(cells), 'cell')}, but the table has {counted(width, 'column')}: "
+            "correct the line, or use --param separator=… or skip=N if the table was not recognised"
+        )
+
+    def whole() -> Iterator[Row]:
+        for line, cells in rows:
+            if len(cells) != width and not "".join(cells).strip(" \t\0\x1a"):
+                yield line, [""] * width
+            elif len(cells) == width or (len(cells) > width and not any(map(str.strip, cells[width:]))):
+                if notes and any(cells):
+                    raise ragged(*notes[0])
+                yield line, cells[:width]
+            elif is_comment(cells) or (cells[0].startswith("#") and len(cells) <= width / 2):
+                comments.append(line)
+            elif len(notes) < _FOOTNOTES and len(cells) <= max(1, width / 2) and _is_note(cells[0]):
+                notes.append((line, cells))
+            else:
+                raise ragged(*(notes[0] if notes else (line, cells)))
+
+    found = columns_of(whole(), width)
+    _left_out(file, comments, "comment", report)
+    _left_out(file, [line for line, _ in notes], "footnote", report)
+    return found
+
+
+def table(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: Report) -> Table:
+    """The rows of data among these cells."""
+    found = named(file, top.names, columns, lines, separator, report)
+    first = pc.ascii_trim_whitespace(columns[0])
+    dropped = {"empty row": _rows_like(columns, first, [""] * len(columns))}
+    if top.names and len(columns) > 1 and not all(name.isdecimal() for name in top.names):
+        dropped["repeated header"] = _rows_like(columns, first, top.names)
+    comments = np.flatnonzero(flags(pc.starts_with(first, "# ")))
+    if len(columns) > 1:  # a text in a whole row can start like a comment too
+        rest = pc.equal(columns[-1].take(comments), "") if len(comments) else pa.array([], pa.bool_())
+        dropped["comment"] = comments[flags(rest)]
+    for what, rows in dropped.items():
+        is_at_the_end = what == "empty row" and len(rows) and rows[0] == len(lines) - len(rows)
+        _left_out(file, [] if is_at_the_end else lines[rows].tolist(), what, report)
+    found = _without_footer(found.without(np.concatenate(list(dropped.values()))), report)
+    if not len(found):
+        raise Unreadable(f"{file} has a header and no rows")
+    return found
+
+
+def named(
+    file: str, names: Sequence[str] | None, columns: list[Cells], lines: np.ndarray, separator: str, report: Report
+) -> Table:
+    """A table in which each column has a name of its own. Columns with neither name nor values are left out."""
+    check_size(file, len(lines), len(columns))
+    kept: dict[str, Cells] = {}
+    unnamed = set()
+    end = len(columns)
+    while not names and end > 1 and _is_empty(columns[end - 1]):
+        end -= 1
+    for at, cells in enumerate(columns[:end]):
+        name = names[at].strip() if names else ""
+        if names and not name and _is_empty(cells):
+            continue
+        own = name or (f"Unnamed: {at}" if names else str(at))
+        if own in kept:
+            own = next(f"{own}.{n}" for n in range(1, len(columns) + 1) if f"{own}.{n}" not in kept)
+            report.warn(f"{file} has several columns {name[:80]!r}: column {at + 1} is named {own[:80]!r}")
+        if re.fullmatch(r"Unnamed: \d+(\.\d+)?|__index_level_\d+__|\.\.\.1", own):
+            unnamed.add(own)
+        kept[own] = cells
+    if not kept:
+        raise Unreadable(f"{file} has no column of numbers, dates or texts")
+    return Table(file, kept, lines, separator, names is not None, frozenset(unnamed), len(columns) - end)
+
+
+def _is_empty(cells: Cells) -> bool:
+    return all(pc.all(pc.equal(pc.utf8_trim_whitespace(texts(part)), "")).as_py() for part in (cells[:10], cells))
+
+
+def _rows_like(columns: list[Cells], first: Cells, wanted: Sequence[str]) -> np.ndarray:
+    """The rows that have these cells, in any letter case. `first` is the first column, trimmed."""
+    name = wanted[0]
+    starts = {mark + one for one in (name, name.lower(), name.upper(), name.title()) for mark in ("", "\ufeff")}
+    rows = np.flatnonzero(flags(pc.is_in(first, pa.array([*starts, f'\ufeff"{name}"']))))
+    for cells, text in zip(columns[1:], wanted[1:], strict=True):
+        if not len(rows):
+            break
+        rows = rows[flags(pc.equal(pc.utf8_lower(pc.utf8_trim_whitespace(cells.take(rows))), pc.utf8_lower(text)))]
+    return rows
+
+
+def _without_footer(found: Table, report: Report) -> Table:
+    columns, end = list(found.columns.values()), len(found)
+    while len(columns) > 1 and end > max(1, len(found) - _FOOTNOTES):
+        filled = [(cells, text) for cells in columns if (text := cells[end - 1].as_py()).strip()]
+        words = [(cells, text) for cells, text in filled[:50] if not numbers.looks_like(text.strip())]
+        if len(words) != 1 or words[0][0] is not filled[0][0]:
+            break
+        cells, text = words[0]
+        is_total = TOTAL.fullmatch(text.strip())
+        is_note = len(filled) == 1 and len(columns) > 2 and cells is columns[0] and _is_note(text)
+        if not (is_total or is_note) or pc.sum(pc.equal(cells, text)).as_py() > 1:
+            break
+        end -= 1
+        _left_out(found.file, [found.lines[end]], "total" if is_total else "footnote", report)
+    return found.head(end) if end < len(found) else found
+
+
+def _is_note(text: str) -> bool:
+    text = text.strip()
+    is_value = numbers.looks_like(text) or dates.looks_like(text)
+    return not is_value and bool(TOTAL.fullmatch(text) or re.search(r"^[(*©-]|:( |$)| .+ |^\d+ \w+$", text))
+
+
+def _left_out(file: str, lines: Sequence[int], what: str, report: Report) -> None:
+    if lines:
+        report.add("left out", f"{counted(len(lines), what)} in {file}, line {listed(lines, 5)}")

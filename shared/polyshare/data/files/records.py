@@ -1,0 +1,171 @@
+"""Tables whose values have types: Parquet, JSON, and columns in memory."""
+
+from __future__ import annotations
+
+import itertools
+import json
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from polyshare.data.files import delimited, grid
+from polyshare.data.files.sources import Bytes, check_unpacked
+from polyshare.data.report import Report, Unreadable
+from polyshare.data.table import Cells, Table, as_text, check_size
+
+
+def of_parquet(file: str, data: Bytes, report: Report, most: int | None) -> Table:
+    import pyarrow.parquet
+
+    parquet = pyarrow.parquet.ParquetFile(pa.BufferReader(pa.py_buffer(data)))
+    about = parquet.metadata
+    check_size(file, about.num_rows, about.num_columns)
+    check_unpacked(file, sum(about.row_group(at).total_byte_size for at in range(about.num_row_groups)), len(data))
+    if not about.num_rows:
+        raise Unreadable(f"{file} has no rows")
+    found = parquet.read() if most is None else pa.Table.from_batches([next(parquet.iter_batches(most))])
+    index = (parquet.schema_arrow.pandas_metadata or {}).get("index_columns", [])
+    while any(pa.types.is_struct(kind) for kind in found.schema.types):
+        found = found.flatten()
+    pairs = zip(found.column_names, map(_cells, found.columns), strict=True)
+    columns = sorted(pairs, key=lambda pair: pair[0] not in index)  # pandas stores its index last
+    return _table(file, columns, np.arange(1, len(found) + 1), report)
+
+
+def of_json(file: str, text: Any, report: Report, most: int | None) -> Table:
+    """JSON Lines, or a JSON document with rows or columns."""
+    rows: Iterable[tuple[int, Any]]
+    if not len(text):
+        raise Unreadable(f"{file} is empty")
+    if has_lines(text):
+        numbered = enumerate(delimited.lines(file, text), 1)
+        rows = ((number, parse(file, line, number)) for number, line in numbered if line.strip())
+    else:
+        rows = enumerate(_rows(parse(file, bytes(text))), 1)
+    return _of_rows(file, itertools.islice(rows, most), report)
+
+
+def of_frame(file: str, frame: Any, report: Report) -> Table:
+    """A table of pandas."""
+    columns = []
+    for name, series in frame.items():
+        if series.dtype.kind in "fiu":
+            cells = pa.array(series)
+        else:
+            values = zip(series, series.isna(), strict=True)
+            cells = pa.array(["" if is_missing else as_text(value) for value, is_missing in values], pa.string())
+        columns.append((str(name), pa.chunked_array([cells])))
+    return _table(file, columns, np.arange(1, len(frame) + 1), report)
+
+
+def parse(file: str, text: str | bytes, line: int = 1) -> Any:
+    try:
+        return json.loads(text)
+    except json.JSONDecodeError as error:
+        line += error.lineno - 1 if isinstance(text, bytes) else 0
+        raise Unreadable(
+            f"{file} can't be read: line {line}, column {error.colno} is not JSON ({error.msg})"
+        ) from error
+
+
+def has_lines(text: Any) -> bool:
+    first, *rest = bytes(text[: delimited.MAX_LINE]).strip().replace(b"\r", b"\n", 1).split(b"\n", 1)
+    try:
+        return bool(rest) and json.loads(first) is not None
+    except ValueError:
+        return False
+
+
+def _rows(document: Any) -> Iterable[Any]:
+    """The rows of a document, in the forms that pandas and web interfaces write."""
+    if not isinstance(document, dict):
+        return document if isinstance(document, list) else [document]
+    values = list(document.values())
+    if isinstance(document.get("columns"), list) and _is_list_of(document.get("data"), list):
+        return (dict(zip(map(str, document["columns"]), row, strict=True)) for row in document["data"])
+    inner = [value for value in values if _is_list_of(value, dict)]
+    if len(inner) == 1:
+        return list(inner[0])
+    if _is_list_of(values, list):
+        if len(set(map(len, values))) > 1:
+            raise ValueError("its columns have different lengths")
+        return (dict(zip(document, row, strict=True)) for row in zip(*values, strict=True))
+    if _is_list_of(values, dict):
+        labels = dict.fromkeys(label for value in values for label in value)
+        if all(map(str.isdecimal, labels)):
+            return ({name: column.get(label) for name, column in document.items()} for label in labels)
+        if all(value.keys() == values[0].keys() for value in values):
+            return values
+    return [document]
+
+
+def _is_list_of(value: Any, kind: type) -> bool:
+    return isinstance(value, list) and bool(value) and all(isinstance(one, kind) for one in value)
+
+
+def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Table:
+    chunks: dict[str, list[Any]] = {}
+    nested: set[str] = set()
+    lines: list[int] = []
+    names: list[str] = []  # of the longest row: a field that the first rows lack keeps its place
+    while batch := list(itertools.islice(rows, 2000)):
+        for line, row in batch:
+            if not isinstance(row, dict):
+                raise Unreadable(f"{file}, row {line} is not a JSON object with a field for each column")
+        flat = [dict(_fields(row)) for _, row in batch]
+        names = max([names, *map(list, flat)], key=len)
+        known = dict.fromkeys(itertools.chain(chunks, *flat))
+        check_size(file, len(lines) + len(batch), len(known))
+        for name in known:
+            values = [row.get(name) for row in flat]
+            if list in set(map(type, values)):
+                nested.add(name)
+            if name not in chunks:
+                chunks[name] = [pa.repeat("", len(lines))]
+            chunks[name].append(pa.array(list(map(as_text, values)), pa.string()))
+        if not lines:
+            last = next(reversed(flat[0]), None)
+        lines += [line for line, _ in batch]
+    if not lines:
+        raise Unreadable(f"{file} has no rows")
+    filled = {name: sum(pc.sum(pc.not_equal(one, "")).as_py() or 0 for one in chunks[name]) for name in chunks}
+    after = names[names.index(last) + 1 :] if last in names else []
+    rare = [name for name in chunks if (name in after or name not in names) and filled[name] * 2 < len(lines)]
+    order = dict.fromkeys([*rare, *(name for name in chunks if name not in names), *names])  # the last is the target
+    columns = [(name, None if name in nested else pa.chunked_array(chunks[name])) for name in order]
+    return _table(file, columns, np.array(lines), report)
+
+
+def _fields(row: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    for name, value in row.items():
+        if isinstance(value, dict):
+            yield from _fields(value, f"{prefix}{name}.")
+        else:
+            yield prefix + name, value
+
+
+def _cells(column: Cells) -> Cells | None:
+    """A column as numbers or strings; None if it has neither."""
+    if pa.types.is_dictionary(column.type):
+        column = column.cast(column.type.value_type)
+    if pa.types.is_integer(column.type) or pa.types.is_floating(column.type):
+        return column
+    if pa.types.is_boolean(column.type):
+        column = pc.if_else(column, "True", "False")
+    elif pa.types.is_timestamp(column.type) and column.type.tz in ("UTC", "+00:00"):
+        column = column.cast(pa.timestamp(column.type.unit))  # needs no database of time zones
+    try:
+        return column.cast(pa.string()).fill_null("")
+    except (pa.ArrowInvalid, pa.ArrowNotImplementedError):
+        return None
+
+
+def _table(file: str, columns: list[tuple[str, Cells | None]], lines: np.ndarray, report: Report) -> Table:
+    for name, cells in columns:
+        if cells is None:
+            report.warn(f"{file}: column {name[:80]!r} is left out, because it has lists or bytes")
+    kept = [(name, cells) for name, cells in columns if cells is not None]
+    return grid.named(file, [name for name, _ in kept], [cells for _, cells in kept], lines, "", report)

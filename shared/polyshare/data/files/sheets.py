@@ -1,0 +1,63 @@
+"""The table in an xlsx workbook."""
+
+from __future__ import annotations
+
+import io
+import itertools
+import warnings
+import zipfile
+from collections.abc import Collection, Iterator
+from typing import Any
+
+import openpyxl
+
+from polyshare.data.files import grid, header
+from polyshare.data.files.sources import Bytes, check_unpacked
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.table import Row, Table, as_text
+
+
+def read(
+    file: str, data: Bytes, options: Options, report: Report, expected: Collection[str], most: int | None
+) -> Table:
+    """See `formats.read`. Formulas count with the values that were saved with them."""
+    packed = io.BytesIO(data)
+    check_unpacked(file, sum(one.file_size for one in zipfile.ZipFile(packed).infolist()), len(data))
+    with warnings.catch_warnings(action="ignore"):  # about styles and extensions
+        book = openpyxl.load_workbook(packed, read_only=True, data_only=True, keep_links=False)
+        sheet, width = _choose(file, book.worksheets, options.sheet, report)
+        padded = ((line, cells + [""] * (width - len(cells))) for line, cells in _rows(sheet) if line > options.skip)
+        top, rows = header.find(file, padded, options, report, expected)
+        columns, lines = grid.collect(file, itertools.islice(rows, most), top.width, report)
+    return grid.table(file, top, columns, lines, "", report)
+
+
+def _choose(file: str, sheets: list[Any], stated: str | None, report: Report) -> tuple[Any, int]:
+    """The sheet with the table, and its width. Hidden sheets and short notes don't compete with it."""
+    heads = {sheet: head for sheet in sheets if (head := list(itertools.islice(_rows(sheet), header.ROWS)))}
+    if not heads:
+        raise Unreadable(f"{file} is empty")
+    found = [sheet for sheet in heads if stated and sheet.title.strip().casefold() == stated.strip().casefold()]
+    if not found and (stated is None or len(heads) == 1):
+        visible = [sheet for sheet in heads if sheet.sheet_state == "visible"] or list(heads)
+        sizes = {sheet: sum(sum(map(bool, cells)) > 1 for _, cells in heads[sheet]) for sheet in visible}
+        found = [sheet for sheet in visible if sizes[sheet] * 5 >= max(sizes.values())]
+    if len(found) != 1:
+        titles = listed(repr(sheet.title) for sheet in heads)
+        raise Unreadable(f"{file} has the sheets {titles}: choose one with --param sheet=NAME")
+    if len(heads) > 1:
+        others = listed(repr(sheet.title) for sheet in heads if sheet is not found[0])
+        report.add("unused", f"sheet {others} of {file} (--param sheet=NAME)")
+    return found[0], max(len(cells) for _, cells in heads[found[0]])
+
+
+def _rows(sheet: Any) -> Iterator[Row]:
+    """The rows that have values, each up to its last one."""
+    sheet.reset_dimensions()  # some programs state wrong ones
+    for line, values in enumerate(sheet.iter_rows(values_only=True), 1):
+        cells = [as_text(value) for value in values]
+        while cells and not cells[-1].strip():
+            cells.pop()
+        if cells:
+            yield line, cells

@@ -1,0 +1,112 @@
+"""The files of a folder and their bytes, also inside gzip and zip."""
+
+from __future__ import annotations
+
+import gzip
+import mmap
+import zipfile
+import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import TypeAlias
+
+from polyshare.data.report import Unreadable
+
+MAX_UNPACKED = 16 * 1024**3
+MAX_RATIO, ANY_RATIO = 500, 128 * 1024**2  # above this many bytes, a file unpacks to at most 500 times its size
+BEGINNING = 1024 * 1024  # bytes
+_CLUTTER = (".", "~$", "__MACOSX", "_SUCCESS", "Thumbs.db", "desktop.ini", "polyshare.json", "polyshare.files.gz")
+
+Bytes: TypeAlias = bytes | bytearray | mmap.mmap
+
+
+@dataclass(frozen=True)
+class Source:
+    """A file, or a member of an archive. `name` is its path for the user, such as data.zip/train.csv."""
+
+    name: str
+    path: Path
+    member: tuple[zipfile.ZipFile, zipfile.ZipInfo] | None = None
+
+    @property
+    def suffix(self) -> str:
+        """In lower case and without .gz."""
+        return PurePosixPath(self.name.lower().removesuffix(".gz")).suffix
+
+    @property
+    def stem(self) -> str:
+        """The name without folders and suffixes, in lower case."""
+        return PurePosixPath(self.name.lower().removesuffix(".gz")).stem
+
+    @property
+    def folders(self) -> tuple[str, ...]:
+        return tuple(part.removesuffix(".zip") for part in self.name.split("/")[:-1])
+
+    def read(self, *, partial: bool = False) -> Bytes:
+        """The unpacked bytes. A `partial` file can end early, and only its beginning is unpacked."""
+        with naming(self.name), self.member[0].open(self.member[1]) if self.member else self.path.open("rb") as file:
+            start = file.read(2)
+            file.seek(0)
+            is_gzip = start == b"\x1f\x8b"
+            if start and not is_gzip and not self.member:
+                return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
+            unpacked = gzip.GzipFile(fileobj=file) if is_gzip else file
+            data = bytearray()
+            while not (partial and data) and (chunk := unpacked.read(BEGINNING)):
+                data += chunk
+                check_unpacked(self.name, len(data), file.tell())
+            return data
+
+
+def find(path: Path, name: str = "") -> list[Source]:
+    """A file, or the files below a folder, sorted. Their names start with `name`. Archives count as folders."""
+    if not path.is_dir():
+        return _members(Source(name or path.name, path))
+    files = sorted(one for one in path.rglob("*") if one.is_file() and not one.is_symlink())
+    inside = {one.relative_to(path).as_posix(): one for one in files}
+    kept = (Source(f"{name}/{at}" if name else at, one) for at, one in inside.items() if not is_clutter(at))
+    return [member for source in kept for member in _members(source)]
+
+
+def is_clutter(name: str) -> bool:
+    """Whether a program left this file for itself."""
+    return any(part.startswith(_CLUTTER) and part not in (".", "..") for part in name.split("/"))
+
+
+def check_unpacked(name: str, size: int, packed: int) -> None:
+    if size > min(MAX_UNPACKED, max(ANY_RATIO, MAX_RATIO * packed)):
+        limit = f"{MAX_UNPACKED >> 30} GiB" if size > MAX_UNPACKED else f"{MAX_RATIO} times its size"
+        raise Unreadable(f"{name} unpacks to more than {limit}, which is the limit: register the data unpacked")
+
+
+@contextmanager
+def naming(name: str) -> Iterator[None]:
+    """Turn the errors of libraries about a damaged file into Unreadable."""
+    try:
+        yield
+    except Unreadable:
+        raise
+    except (
+        OSError,
+        ValueError,
+        KeyError,
+        EOFError,
+        RuntimeError,
+        SyntaxError,
+        zipfile.BadZipFile,
+        zlib.error,
+    ) as error:
+        raise Unreadable(f"{name} can't be read: {str(error)[:300]}") from error
+
+
+def _members(source: Source) -> list[Source]:
+    if not source.name.lower().endswith(".zip"):
+        return [source]
+    with naming(source.name):
+        archive = zipfile.ZipFile(source.path)
+    members = {one.filename.replace("\\", "/").removeprefix("./"): one for one in archive.infolist()}
+    check_unpacked(source.name, sum(one.file_size for one in members.values()), source.path.stat().st_size)
+    names = sorted(name for name in members if not name.endswith("/") and not is_clutter(name))
+    return [Source(f"{source.name}/{name}", source.path, (archive, members[name])) for name in names]

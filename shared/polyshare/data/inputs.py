@@ -1,0 +1,230 @@
+"""Reads files as the inputs of a model, by the rules that are stored with it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+
+from polyshare.data import encoding, layout
+from polyshare.data.files import charsets, formats, records
+from polyshare.data.files.sources import Source, naming
+from polyshare.data.options import LAYOUT, Options
+from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.table import Table, texts
+
+Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json
+_FREE_SIZE = 224  # pixels, if the model takes images of any size
+
+
+@dataclass(frozen=True)
+class Values:
+    """Arrays by input, not yet cast or shaped. `table` is their origin, and `columns` that of each input's values."""
+
+    arrays: dict[str, np.ndarray]
+    table: Table | None = None
+    columns: dict[str, list[str]] = field(default_factory=dict)
+
+    def gap(self, row: int, file: str) -> str | None:
+        """The place of a row's first value that is missing or infinite."""
+        for name, array in self.arrays.items():
+            if array.dtype.kind == "f":
+                for at in np.flatnonzero(~np.isfinite(np.atleast_1d(array)[row : row + 1])):
+                    if self.table is None:
+                        return f"{file}, row {row + 1}, value {at + 1} of {name}"
+                    return self.table.where(row, self.columns[name][at])
+        return None
+
+
+@dataclass(frozen=True)
+class Reader:
+    """Reads for one model. All methods raise Unreadable."""
+
+    inputs: Sequence[Input]
+    encoding: encoding.Encoding
+    columns: Sequence[str]  # of the training data
+    target: str | None
+    options: Options
+    report: Report
+    labelled: bool = False  # whether a further last column is the target
+
+    @classmethod
+    def of(
+        cls, signature: Mapping[str, Any], report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
+    ) -> Reader:
+        """From a signature's inputs, encoding, target and reading. `own` data are those that the model learnt from."""
+        reading = signature.get("reading") or {}
+        stored = reading.get("parameters", {})
+        kept = {name: value for name, value in stored.items() if own or name not in (*LAYOUT, "decimal")}
+        options = replace(Options.of({**kept, **parameters}), trained_decimal=reading.get("decimal"))
+        target = None if signature.get("target") is None else str(signature["target"])
+        features = signature.get("encoding") or []
+        return cls(signature["inputs"], features, reading.get("columns", []), target, options, report)
+
+    def read(self, source: Source, most: int | None = None) -> Values:
+        """The values in a file; of a table at most `most` rows."""
+        if source.suffix in layout.IMAGES:
+            return Values(self._image(source))
+        if source.suffix in layout.ARRAYS:
+            return Values(self._named(source, formats.arrays(source)))
+        if source.suffix == ".json" and (arrays := self._json(source)) is not None:
+            return Values(self._named(source, arrays))
+        return self.of_table(self.table(source, most))
+
+    def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
+        """A file's table, whose columns have the names of the training data if it has no header."""
+        expected = encoding.columns_of(self.encoding) or [one["name"] for one in self.inputs]
+        options, own = self.options, Report()
+        if [one["dtype"] for one in self.inputs] == ["string"] and options.header is None and not self.labelled:
+            with suppress(Unreadable):  # a list of texts has a header only if that names the input
+                plain = formats.read(source, replace(options, header=False, separator=","), own, most=most)
+                first, *more = plain.columns.values()
+                if not more and not plain.renamed([str(first[0])]).find(expected[0]):
+                    self.report.lines |= own.lines
+                    self.report.notice(f"the first line of {source.name} is read as a text (--param header=true)")
+                    return plain
+        return formats.read(source, options, self.report, expected, most=most, partial=partial)
+
+    def named(self, table: Table) -> Table:
+        """The table with the names that the encoding uses, if only the positions of its columns can tell them."""
+        used = encoding.columns_of(self.encoding)
+        unlabelled = [name for name in self.columns if name != self.target]
+        whole = list(self.columns) or [*used, self.target or "target"]
+        if not self.columns and all(map(str.isdecimal, whole)):  # format 2 doesn't list the columns
+            whole = [str(at) for at in range(max(map(int, whole)) + 1)]
+        return encoding.by_position(table, [whole, unlabelled, used], self.report)
+
+    def of_table(self, table: Table) -> Values:
+        if self.encoding:
+            used = encoding.columns_of(self.encoding)
+            if not table.has_header and len(used) < len(self.encoding) == len(table.columns):
+                with suppress(Unreadable):  # rows of X itself
+                    return self._by_position(table)
+            table = self.named(table)
+            self._ignore(table, [*used, *self.columns])
+            name = self._only(table.file)["name"]
+            x = encoding.apply(self.encoding, table, self.options, self.report)
+            return Values({name: x}, table, {name: [one["column"] for one in self.encoding]})
+        names = [one["name"] for one in self.inputs]
+        are_columns = all(
+            _width(one) == 1 or (_width(one) is None and one["name"] in table.columns) for one in self.inputs
+        )
+        if table.has_header and are_columns and any(map(table.find, names)):
+            self._ignore(table, names)
+            return self._values(table, [[name] for name in encoding.match(table, names)])
+        return self._by_position(table)
+
+    def _by_position(self, table: Table) -> Values:
+        widths = [_width(one) for one in self.inputs]
+        wanted = None if None in widths else sum(filter(None, widths))
+        table = table.padded(wanted or 0)
+        names = list(table.columns)
+        if len(widths) > 1 and (wanted is None or (table.has_header and not self.labelled)):
+            encoding.match(table, [one["name"] for one in self.inputs])
+        target = table.find(self.target) if self.target and (table.has_header or len(names) != wanted) else None
+        names = [name for name in names if name != target and name not in table.unnamed]
+        if self.labelled and target is None and len(names) - 1 == wanted:
+            names.pop()
+        if wanted not in (None, len(names)):
+            if len(widths) > 1 or table.has_header or len(table) * len(names) != wanted:
+                raise Unreadable(f"{table.file} has {counted(len(names), 'column')}, but the model takes {wanted}")
+            arrays = self._values(table, [names]).arrays  # one sample spread over lines, such as an image
+            return Values({name: array.reshape(1, -1) for name, array in arrays.items()})
+        if table.has_header:
+            self._ignore(table, names)
+            self.report.notice(f"the model has no names for the columns of {table.file}: they are taken in their order")
+        ends = np.cumsum([0, *(width or len(names) for width in widths)])
+        return self._values(table, [names[ends[at] : ends[at + 1]] for at in range(len(widths))])
+
+    def _values(self, table: Table, columns: list[list[str]]) -> Values:
+        arrays, origins = {}, {}
+        for one, names in zip(self.inputs, columns, strict=True):
+            if one["dtype"] == "string":
+                array = np.array([texts(table.columns[name]).to_pylist() for name in names], dtype=object).T
+            else:
+                array = encoding.apply([{"column": name} for name in names], table, self.options, self.report)
+            arrays[one["name"]], origins[one["name"]] = array, names
+        return Values(arrays, table, origins)
+
+    def _ignore(self, table: Table, known: Sequence[str]) -> None:
+        found = set(map(table.find, [*known, self.target or ""]))
+        if others := [repr(name) for name in table.columns if name not in found]:
+            self.report.add("left out", f"column {listed(others)} of {table.file}, which the model doesn't use")
+
+    def _json(self, source: Source) -> dict[str, np.ndarray] | None:
+        """The arrays in a JSON document; None if it is a table."""
+        text = charsets.utf8(source.name, source.read(), self.options.charset, self.report, partial=False)
+        with naming(source.name):
+            if records.has_lines(text):
+                return None
+            value = records.parse(source.name, bytes(text))
+            if isinstance(value, list) and value and isinstance(value[0], dict):
+                if not all(isinstance(row, dict) and row.keys() == value[0].keys() for row in value):
+                    return None
+                value = {name: [row[name] for row in value] for name in value[0]}
+            if not isinstance(value, dict):
+                array = np.array(value)
+                return {"X": array.astype(str).astype(np.float64) if array.dtype == object else array}
+            if not (value.keys() <= {one["name"] for one in self.inputs} or len(value) == len(self.inputs) == 1):
+                return None
+            arrays = {name: np.array(column) for name, column in value.items()}
+            is_column = len(encoding.columns_of(self.encoding)) == 1 and self.inputs[0]["name"] not in value
+            return None if is_column or any(array.dtype == object for array in arrays.values()) else arrays
+
+    def _named(self, source: Source, arrays: dict[str, np.ndarray]) -> dict[str, np.ndarray]:
+        names = [one["name"] for one in self.inputs]
+        if arrays.keys() <= set(names) or arrays.keys() >= set(names):
+            return {name: arrays[name] for name in names if name in arrays}
+        if len(arrays) > 1 and "X" not in arrays:
+            raise Unreadable(f"{source.name} has {listed(arrays)}, where the inputs are {listed(names)}")
+        x = arrays.get("X", next(iter(arrays.values())))
+        if self.labelled and len(names) > 1 and x.shape[1:] == (len(names),):
+            return {name: x[:, [at]] for at, name in enumerate(names)}
+        return {self._only(source.name)["name"]: x}
+
+    def _image(self, source: Source) -> dict[str, np.ndarray]:
+        from polyshare.data.files import images
+
+        one = self._only(source.name)
+        if not takes_images(self.inputs):
+            raise Unreadable(f"{source.name} is an image, but the model takes rows of {one['shape'][1:]}")
+        shape = [size if isinstance(size, int) else _FREE_SIZE for size in one["shape"][1:]]
+        is_first = shape[0] in (1, 3)
+        channels, height, width = shape if is_first else (shape[2], *shape[:2])
+        pixels = images.read(source, (height, width), channels)
+        stated = np.array(one.get("range") or ([0, 255] if "int" in one["dtype"] else [0, 1]), np.float32)
+        low, high = stated.min(), stated.max()
+        if not one.get("range") or (low, high) not in ((0, 1), (0, 255)):
+            self.report.warn(
+                f"pixels are scaled to {low:g} to {high:g}, and not normalised by channel: state the input's range in "
+                "the model's signature.json, or pass arrays"
+            )
+        scaled = low + pixels / (np.float32(255) / (high - low))
+        return {one["name"]: (scaled if is_first else scaled.transpose(1, 2, 0))[np.newaxis]}
+
+    def _only(self, file: str) -> Input:
+        if len(self.inputs) > 1:
+            raise Unreadable(f"{file}: name its input (NAME=FILE): {listed(one['name'] for one in self.inputs)}")
+        return self.inputs[0]
+
+
+def takes_images(inputs: Sequence[Input]) -> bool:
+    """Whether a model has one input of images, with one or three channels first or last."""
+    shape = inputs[0]["shape"] if len(inputs) == 1 else []
+    return len(shape) == 4 and (shape[1] in (1, 3) or shape[3] in (1, 3))
+
+
+def first_nan(arrays: Iterable[np.ndarray]) -> int | None:
+    """The first row in which an array has NaN."""
+    rows = (np.nonzero(np.isnan(np.atleast_1d(one)))[0] for one in arrays if one.dtype.kind == "f")
+    return min((int(found[0]) for found in rows if len(found)), default=None)
+
+
+def _width(one: Input) -> int | None:
+    """The values per row; None if the model takes any number."""
+    inner = one["shape"][1:]
+    return math.prod(inner) if all(isinstance(size, int) for size in inner) else None

@@ -1,0 +1,106 @@
+"""What the names of a dataset's files say: which have data, and for training, validation or test."""
+
+from __future__ import annotations
+
+import fnmatch
+import re
+from collections.abc import Sequence
+
+from polyshare.data.files.sources import Source
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, listed
+
+IMAGES = (".jpg", ".jpeg", ".png")
+ARRAYS = (".npz", ".npy")
+# The later a group, the more often its files are something else than the data.
+TABLES = (
+    (".csv",),
+    (".tsv", ".tab", ".psv", ".parquet", ".pq", ".jsonl", ".ndjson", ".xlsx", ".xlsm", ".data", ".train", ".test"),
+    (".json", ".txt", ".dat"),
+)
+FORMATS = "CSV and other delimited text, Parquet, JSON, JSON Lines and xlsx, also in gzip or zip; .npz with X and y"
+_SPLITS = {
+    word: split
+    for split, words in (
+        ("train", "train training trainset traindata"),
+        ("validation", "validation valid val dev"),
+        ("test", "test testing testset testdata eval holdout"),
+    )
+    for word in words.split()
+}
+_ABOUT = re.compile(r"readme|licen[cs]e|submission$|dictionary|description|codebook|metadata$|^dataset_(infos?|dict)$")
+
+Splits = dict[str, list[Source]]
+
+
+def rank(source: Source) -> int:
+    """The group of a file in TABLES; after those, all other files."""
+    return next((at for at, group in enumerate(TABLES) if source.suffix in group), len(TABLES))
+
+
+def chosen(sources: Sequence[Source], options: Options) -> list[Source]:
+    """The files that the parameter `files` names, by path or by name; all without it."""
+    found: set[Source] = set()
+    for pattern in options.files:
+        short = pattern.removeprefix("train/").rstrip("/")  # a channel has no folder of its own name
+        forms = (short, f"*/{short}", f"{short}/*")
+        matches = {one for one in sources if any(one.name == f or fnmatch.fnmatchcase(one.name, f) for f in forms)}
+        if not matches:
+            raise Unreadable(f"files={pattern} matches none of {listed(one.name for one in sources)}")
+        found |= matches
+    return [one for one in sources if not options.files or one in found or one.folders[:1] == ("test",)]
+
+
+def tables(sources: Sequence[Source], report: Report, *, stated: bool = False) -> Splits:
+    """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
+    found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
+    found = [one for one in found if one.name != "dataset.json"] or found
+    found = [one for one in found if stated or not _ABOUT.search(one.stem)] or found
+    first: dict[tuple[str | None, ...], Source] = {}
+    for one in sorted(found, key=lambda one: (rank(one), one.member is not None)):
+        place = [folder for folder in one.folders if folder.lower() != one.stem]
+        original = first.setdefault((split_of(one), *place, one.stem), one)
+        if original is not one and not stated:
+            report.add("unused", f"{one.name} is taken for a copy of {original.name} (--param files=…)")
+            found.remove(one)
+    named = {split_of(one) for one in found}
+    if {"train", "test"} <= named and not stated:  # the others are further tables, or all rows together
+        has_channel = any(one.folders[:1] == ("test",) for one in found)
+        found = [one for one in found if has_channel or split_of(one)]
+    return _grouped([(split_of(one), one) for one in found])
+
+
+def samples(sources: Sequence[Source], suffixes: Sequence[str]) -> Splits:
+    """The files that are one sample each and lie in the folder of their class, by split."""
+    found = [one for one in sources if one.suffix in suffixes and one.folders]
+    parents = {one.folders[:-1] for one in found if not _split(one.folders[-1:])}
+    # A folder named train is a class only beside other classes.
+    labelled = [one for one in found if one.folders[:-1] in parents and one.folders != ("test",)]
+    return _grouped([(_split(one.folders[:-1]), one) for one in labelled])
+
+
+def split_of(source: Source) -> str | None:
+    return _split((*source.folders, source.name.rpartition("/")[2]))
+
+
+def _split(names: Sequence[str]) -> str | None:
+    """The split of the first name that is exactly one, else of the last that mentions one."""
+    for name in names:
+        if name.lower() in _SPLITS:
+            return _SPLITS[name.lower()]
+    for name in reversed(names):
+        words = re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)
+        found = [_SPLITS[word.lower()] for word in words if word.lower() in _SPLITS]
+        if found:
+            return "train" if "train" in found else found[-1]
+    return None
+
+
+def _grouped(files: list[tuple[str | None, Source]]) -> Splits:
+    found: Splits = {}
+    has_training = any(split in (None, "train") for split, _ in files)
+    for split, one in files:
+        if not has_training and one.folders[:1] != ("test",):  # blood_test.csv alone is no test set
+            split = "train"
+        found.setdefault(split or "train", []).append(one)
+    return found

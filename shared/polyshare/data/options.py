@@ -1,0 +1,90 @@
+"""The parameters that decide what the reader would otherwise detect."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from polyshare.data.report import Unreadable
+
+LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
+
+
+@dataclass(frozen=True)
+class Options:
+    """See the table of parameters in docs/data.md."""
+
+    target: str | None = None
+    files: tuple[str, ...] = ()
+    sheet: str | None = None
+    charset: str | None = None
+    separator: str | None = None
+    skip: int = 0
+    header: bool | None = None
+    decimal: str | None = None
+    dates: str | None = None
+    missing: tuple[str, ...] | None = None
+    numbers: tuple[str, ...] = ()
+    categories: tuple[str, ...] = ()
+    drop: tuple[str, ...] = ()
+    image_size: int = 64
+    trained_decimal: str | None = None  # of the training data, for files that show none
+
+    @classmethod
+    def of(cls, parameters: Mapping[str, str]) -> Options:
+        """Parse parameters as users type them. Raises Unreadable naming an unknown or invalid one."""
+        values = {}
+        for name, text in parameters.items():
+            if name not in PARAMETERS:
+                raise Unreadable(f"there is no parameter {name!r}; there are {', '.join(PARAMETERS)}")
+            parse, rule = PARAMETERS[name]
+            try:
+                values[name] = parse(text)
+            except (ValueError, LookupError) as error:
+                raise Unreadable(f"{name} is {rule}, not {text!r}") from error
+        return cls(**values)
+
+
+def _list(text: str) -> tuple[str, ...]:
+    return tuple(str(item).strip() for item in (json.loads(text) if text.startswith("[") else text.split(",")))
+
+
+def _choice(values: Mapping[str, object]) -> Callable[[str], object]:
+    return lambda text: values[text.lower()]
+
+
+def _between(low: int, high: int) -> Callable[[str], int]:
+    return lambda text: low + range(low, high + 1).index(int(text))
+
+
+def _charset(text: str) -> str:
+    "a".encode(text)
+    return text
+
+
+def _separator(text: str) -> str:
+    found = {"tab": "\t", "\\t": "\t", "space": " ", "comma": ",", "semicolon": ";"}.get(text.lower(), text)
+    if len(found.encode()) != 1 or found in '"\r\n\0':
+        raise ValueError
+    return found
+
+
+_LIST = _list, 'a list, such as a,b or ["a", "b"]'
+PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
+    "target": (str, "a column"),
+    "files": _LIST,
+    "sheet": (str, "a name"),
+    "charset": (_charset, "a character set, such as cp1252"),
+    "separator": (_separator, "comma, semicolon, tab, space or one ASCII character"),
+    "skip": (_between(0, 1_000_000), "a number of lines"),
+    "header": (_choice({"true": True, "false": False}), "true or false"),
+    "decimal": (_choice({"point": ".", ".": ".", "comma": ",", ",": ","}), "point or comma"),
+    "dates": (_choice({order: order for order in ("dmy", "mdy", "ymd")}), "dmy, mdy or ymd"),
+    "missing": _LIST,
+    "numbers": _LIST,
+    "categories": _LIST,
+    "drop": _LIST,
+    "image_size": (_between(8, 512), "8 to 512 pixels"),
+}

@@ -1,0 +1,51 @@
+"""Errors and notices of the reader.
+
+Those of a training reach people who can't read its dataset. So they name files, lines, columns and classes, and no
+other cell.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+
+class Unreadable(ValueError):
+    """The data can't be used. The message says where, why, and what to do."""
+
+
+@dataclass
+class Report:
+    """Lines for the user about how data were read, each with a topic."""
+
+    lines: dict[tuple[str, str], None] = field(default_factory=dict)
+
+    def add(self, topic: str, text: str) -> None:
+        self.lines[topic, " ".join(text.split())] = None
+
+    def notice(self, text: str) -> None:
+        self.add("notice", text)
+
+    def warn(self, text: str) -> None:
+        self.add("warning", text)
+
+    def text(self, most: int = 15) -> list[str]:
+        """Lines `topic: text`, at most `most` per topic. Warnings come last."""
+        topics = ("rows", "files", "target", "features", "left out", "unused", "notice", "warning")
+        found = []
+        for topic in topics:
+            texts = [text for one, text in self.lines if one == topic]
+            more = [f"and {len(texts) - most:,} more"] if len(texts) > most else []
+            found += [f"{topic}: {text}" for text in (*texts[:most], *more)]
+        return found
+
+
+def listed(items: Iterable[object], most: int = 8) -> str:
+    """`a, b and 3 more`"""
+    texts = [str(item)[:80] for item in items]
+    return ", ".join(texts[:most]) + (f" and {len(texts) - most:,} more" if len(texts) > most else "")
+
+
+def counted(count: int, noun: str) -> str:
+    """`1 row`, `1,200 rows`"""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

@@ -1,0 +1,139 @@
+"""The cells of one file, by column, with the line of each row."""
+
+from __future__ import annotations
+
+import datetime
+import itertools
+import re
+import unicodedata
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any, TypeAlias
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data.report import Unreadable, listed
+
+MAX_COLUMNS = 100_000
+MAX_CELLS = 2_000_000_000
+
+Cells: TypeAlias = Any  # a pyarrow.ChunkedArray: of numbers if the format has types, else of strings without nulls
+Row: TypeAlias = tuple[int, list[str]]  # a line's number and its cells
+
+
+@dataclass(frozen=True)
+class Table:
+    """Columns without a name have their position as name: 0, 1, …"""
+
+    file: str
+    columns: dict[str, Cells]
+    lines: np.ndarray
+    separator: str = ""  # empty if the format has numbers of its own
+    has_header: bool = True
+    unnamed: frozenset[str] = frozenset()  # columns that the header has no name for
+    margin: int = 0  # empty columns that followed these in a file without a header
+    decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
+
+    def __len__(self) -> int:
+        return len(self.lines)
+
+    def where(self, row: int, column: str | None = None) -> str:
+        """`parcels.csv, line 72, column 'weight'`"""
+        place = f"{self.file}, {'line' if self.separator else 'row'} {self.lines[row]}"
+        return place if column is None else f"{place}, column {column[:80]!r}"
+
+    def find(self, name: str) -> str | None:
+        """The column with this name, else the only one that differs in letter case, spaces and the like."""
+        if name in self.columns:
+            return name
+        similar = self._by_key.get(key(name), [])
+        return similar[0] if len(similar) == 1 else None
+
+    def need(self, name: str, advice: str = "") -> str:
+        """Like `find`, but raises Unreadable."""
+        found = self.find(name)
+        if found is None:
+            raise Unreadable(f"{self.file} has no column {name[:80]!r}; it has {listed(self.columns, 20)}{advice}")
+        return found
+
+    def without(self, rows: np.ndarray) -> Table:
+        """The table without the rows at these positions."""
+        if not len(rows):
+            return self
+        kept = np.ones(len(self), bool)
+        kept[rows] = False
+        mask = pa.array(kept)
+        columns = {name: cells.filter(mask) for name, cells in self.columns.items()}
+        return replace(self, columns=columns, lines=self.lines[kept])
+
+    def head(self, count: int | None) -> Table:
+        columns = {name: cells[:count] for name, cells in self.columns.items()}
+        return replace(self, columns=columns, lines=self.lines[:count])
+
+    def padded(self, width: int) -> Table:
+        """With as many empty columns of its margin as give it this width, if there are enough."""
+        added = range(len(self.columns), width if width <= len(self.columns) + self.margin else 0)
+        empty = {str(at): pa.chunked_array([pa.repeat("", len(self))]) for at in added}
+        return replace(self, columns=self.columns | empty) if empty else self
+
+    def renamed(self, names: Sequence[str]) -> Table:
+        return replace(self, columns=dict(zip(names, self.columns.values(), strict=True)))
+
+    @cached_property
+    def _by_key(self) -> dict[str, list[str]]:
+        found: dict[str, list[str]] = {}
+        for name in self.columns:
+            found.setdefault(key(name), []).append(name)
+        return found
+
+
+def key(name: str) -> str:
+    """What the spellings of a column's name have in common."""
+    return re.sub(r"[\s_\ufeff\u200b]+|[.-](?=[^\W\d])", "", unicodedata.normalize("NFKC", name).casefold())
+
+
+def check_size(file: str, rows: int, columns: int) -> None:
+    """Raises Unreadable if a table is over the limits."""
+    if columns > MAX_COLUMNS:
+        raise Unreadable(f"{file} has {columns:,} columns; the limit is {MAX_COLUMNS:,}. Save wider data as .npz")
+    if rows * columns > MAX_CELLS:
+        raise Unreadable(f"{file} has {rows * columns:,} cells; the limit is {MAX_CELLS:,}")
+
+
+def columns_of(rows: Iterable[Row], width: int) -> tuple[list[Cells], np.ndarray]:
+    """The columns and line numbers of rows that have `width` cells each."""
+    chunks: list[list[Any]] = [[] for _ in range(width)]
+    lines: list[int] = []
+    rows = iter(rows)
+    while batch := list(itertools.islice(rows, 500)):
+        lines += [line for line, _ in batch]
+        for column, cells in zip(chunks, zip(*(cells for _, cells in batch), strict=True), strict=True):
+            column.append(pa.array(cells, pa.string()))
+    return [pa.chunked_array(column, pa.string()) for column in chunks], np.array(lines, np.int64)
+
+
+def as_text(value: object) -> str:
+    """A typed value as a clean text file has it."""
+    if isinstance(value, datetime.datetime):
+        return value.isoformat(" ").removesuffix(" 00:00:00")
+    if isinstance(value, float) and (text := str(value))[-4:-3] == "." and 1 <= abs(value) < 1000:
+        return text + "0"  # 1.234 could be over a thousand
+    return "" if value is None else str(value)
+
+
+def texts(cells: Cells) -> Cells:
+    """A column as strings."""
+    return cells if cells.type == pa.string() else cells.cast(pa.string()).fill_null("")
+
+
+def distinct(cells: Cells) -> tuple[Any, np.ndarray]:
+    """The different texts of a column as an Arrow array, and for each row the position of its text there."""
+    encoded = texts(cells).dictionary_encode().combine_chunks()
+    return encoded.dictionary, encoded.indices.to_numpy()
+
+
+def flags(array: Any) -> np.ndarray:
+    """Arrow's booleans as numpy's."""
+    return np.array(array.to_numpy(zero_copy_only=False), bool)

@@ -1,0 +1,170 @@
+"""Decides from the training data whether each column has numbers, dates or categories, or is left out."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data import encoding
+from polyshare.data.cells import dates, numbers, words
+from polyshare.data.cells.numbers import Numbers
+from polyshare.data.encoding import Encoding, Feature
+from polyshare.data.files.grid import TOTAL
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.table import Table
+
+MAX_CATEGORIES = 40  # per column, the most frequent
+_FEW = 12  # different whole numbers that are categories if texts are among them: 1, 2, 3+
+_MEDIAN_OF = 10_000  # evenly spaced rows of a column without gaps
+_IDENTIFIER = re.compile(
+    r"(?i:(.*[\W_])?id|identifier|obs|index|idx|row[\W_]?(names?|number|no)?|n[or]\.?|#)|.*[a-z]I[dD]"
+)
+
+
+def infer(
+    tables: Sequence[Table], names: Sequence[str], options: Options, report: Report, *, fill: bool
+) -> tuple[Encoding, np.ndarray]:
+    """An encoding of these columns, and X. `fill` gives missing numbers their median, for models that need that."""
+    with ThreadPoolExecutor(pa.cpu_count()) as pool:
+        parsed = list(pool.map(lambda name: [numbers.read(table, name, options) for table in tables], names))
+    found: Encoding = []
+    for name, columns in zip(names, parsed, strict=True):
+        if is_numeric(tables, name, columns, options, report):
+            found += _number(tables, name, columns, options, report, fill=fill, alone=len(names) == 1)
+        elif name not in map(tables[0].find, options.categories) and has_dates(tables, name, options):
+            found += _date(tables, name, names, options, report)
+        else:
+            found += _categories(tables, name, options, report)
+    if not found:
+        reasons = [text for topic, text in report.lines if topic == "left out"]
+        why = f"left out: {'; '.join(reasons[-5:])}" if names else "it has only the target (--param separator=…)"
+        raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
+    by_table = (dict(zip(names, columns, strict=True)) for columns in zip(*parsed, strict=True))
+    parts = [encoding.apply(found, one, options, report, known) for one, known in zip(tables, by_table, strict=True)]
+    return found, joined(parts)
+
+
+def is_numeric(
+    tables: Sequence[Table], name: str, columns: Sequence[Numbers], options: Options, report: Report
+) -> bool:
+    """Whether a column is meant to have numbers, even if some cells have none."""
+    if name in map(tables[0].find, options.categories):
+        return False
+    others = sum(len(one.others) for one in columns)
+    if name in map(tables[0].find, options.numbers):
+        return True
+    values = joined([one.values for one in columns])
+    if not others:  # "none" and "unknown" alone are categories
+        return not np.isnan(values).all() or len(words.count((table.columns[name] for table in tables), options)) < 2
+    values = values[~np.isnan(values)]
+    if not len(values):
+        return False
+    pairs = list(zip(tables, columns, strict=True))
+    texts = words.count((table.columns[name].take(one.others) for table, one in pairs if len(one.others)), options)
+    are_codes = np.all(values == np.floor(values)) and len(np.unique(values)) <= _FEW and others * 50 > len(values)
+    if not are_codes and (len(values) >= 9 * others or (len(texts) <= 5 and len(values) * 4 >= others)):
+        return True
+    where = next(table.where(one.others[0], name) for table, one in pairs if len(one.others))
+    if len(values) * 10 >= others:
+        report.warn(f"{where} is text, so the column's numbers are read as texts too (--param numbers={name})")
+    return False
+
+
+def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:
+    """Whether most of a column's different texts are dates."""
+    absent = words.missing_values(options)
+    heads = [table.columns[name].unique()[:50].to_pylist() for table in tables[:20]]
+    sample = [text for head in heads for one in head if (text := str(one).strip()).lower() not in absent]
+    return sum(dates.looks_like(text) and not text.isdecimal() for text in sample) * 2 > len(sample)
+
+
+def joined(parts: Sequence[np.ndarray]) -> np.ndarray:
+    return parts[0] if len(parts) == 1 else np.concatenate(parts)
+
+
+def _number(
+    tables: Sequence[Table],
+    name: str,
+    columns: Sequence[Numbers],
+    options: Options,
+    report: Report,
+    *,
+    fill: bool,
+    alone: bool,
+) -> Encoding:
+    values = joined([one.values for one in columns])
+    finite = np.isfinite(values)
+    if np.isnan(values).all():
+        report.add("left out", f"column {name!r} has no values")
+        return []
+    if not alone and name not in map(tables[0].find, options.numbers):
+        if _is_index(tables[0], name, columns):
+            report.add("left out", f"column {name!r} is a row number or an identifier (--param numbers={name})")
+            return []
+        if len(values) >= 20 and values[-1] - values[0] == len(values) - 1 and np.all(np.diff(values) == 1):
+            report.warn(f"column {name!r} counts the rows, and is used as a feature (--param drop={name})")
+    feature: Feature = {"column": name}
+    if unit := next((one.unit for one in columns if one.unit), ""):
+        feature["unit"] = unit
+    if fill and finite.any():
+        sample = values[:: len(values) // _MEDIAN_OF + 1] if finite.all() else values[finite]
+        feature["missing"] = float(np.median(sample))
+    return [feature]
+
+
+def _is_index(table: Table, name: str, columns: Sequence[Numbers]) -> bool:
+    if name not in table.unnamed and not _IDENTIFIER.fullmatch(name):
+        return False
+    if not all(np.all(one.values == np.floor(one.values)) for one in columns):
+        return False
+    if name in table.unnamed and name == next(iter(table.columns)):
+        return True
+    return all(len(np.unique(one.values)) >= 0.9 * len(one.values) for one in columns)
+
+
+def _date(tables: Sequence[Table], name: str, names: Sequence[str], options: Options, report: Report) -> Encoding:
+    def orders(columns: Sequence[str]) -> list[str]:
+        return dates.orders([dates.read(table.columns[column], options) for table in tables for column in columns])
+
+    if any(re.search(r"[1-9]\d?:\d\d", text) for text in tables[0].columns[name][:100].to_pylist() if text):
+        report.add("left out", f"the time of day in column {name!r}")
+    fitting = orders([name])
+    if len(fitting) == 2:  # other columns of dates may show the order
+        fitting = orders([other for other in names if has_dates(tables, other, options)])
+    order = fitting[0] if len(fitting) == 1 else None
+    days = joined([encoding.days_of(table, name, order, options) for table in tables])
+    median = np.floor([np.nanmedian(days)])
+    about = {"column": name, **({"order": order} if order else {})}
+    return [{**about, "part": part, "missing": float(dates.part(median, part)[0])} for part in dates.PARTS]
+
+
+def _categories(tables: Sequence[Table], name: str, options: Options, report: Report) -> Encoding:
+    counts = words.count((table.columns[name] for table in tables), options)
+    stated = name in map(tables[0].find, options.categories)
+    if not counts or (not stated and len(counts) > max(MAX_CATEGORIES, counts.total() / 4)):
+        why = f"texts that hardly repeat (--param categories={name})" if counts else "no values"
+        report.add("left out", f"column {name!r} has {why}")
+        return []
+    groups = [[text] for text in counts] if stated else words.spellings(counts)
+    if len(groups) < len(counts):
+        merged = counted(len(counts) - len(groups), "text")
+        report.notice(f"column {name!r}: {merged} merged with another spelling (--param categories={name})")
+    if len({words.fold(group[0]).rstrip(".,;") for group in groups}) < len(groups) and not stated:
+        report.warn(f"column {name!r} has categories that differ only in letter case or in a final punctuation mark")
+    if any(TOTAL.fullmatch(text) and text.lower() not in ("average", "mean") for text in counts):
+        report.warn(f"column {name!r} seems to mark rows of totals, which are used like other rows")
+    groups.sort(key=lambda group: (-sum(counts[text] for text in group), group[0]))
+    return [{"column": name, "equals": text} for text in sorted(group[0] for group in groups[:MAX_CATEGORIES])]
+
+
+def describe(found: Encoding) -> str:
+    """`8 from numbers (weight, price), dates (shipped)`"""
+    kinds: dict[str, dict[str, None]] = {"numbers": {}, "dates": {}, "categories": {}}
+    for one in found:
+        kinds["categories" if "equals" in one else "dates" if "part" in one else "numbers"][one["column"]] = None
+    return f"{len(found):,} from " + ", ".join(f"{kind} ({listed(names)})" for kind, names in kinds.items() if names)

@@ -1,0 +1,92 @@
+"""The column that a model learns to predict: classes or quantities."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from polyshare.data import encoding
+from polyshare.data.cells import numbers, words
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.table import Table
+from polyshare.data.training import inference
+
+_MOST_CLASSES = 50  # whole numbers with more values are quantities
+_ADVICE = "name another column with --param target=COLUMN"
+
+
+@dataclass(frozen=True)
+class Target:
+    """A column of numbers, or of the texts in `classes`."""
+
+    name: str
+    classes: list[str] | None
+    unit: str = ""
+
+    @classmethod
+    def infer(cls, tables: Sequence[Table], name: str, options: Options, report: Report) -> Target:
+        columns = [numbers.read(table, name, options) for table in tables]
+        if inference.is_numeric(tables, name, columns, options, report):
+            if all(np.isnan(one.values).all() for one in columns):
+                raise Unreadable(f"the target {name!r} of {tables[0].file} has no values: {_ADVICE}")
+            return cls(name, None, next((one.unit for one in columns if one.unit), ""))
+        counts = words.count((table.columns[name] for table in tables), options)
+        if name in map(tables[0].find, options.categories):
+            return cls(name, sorted(counts))
+        if len(counts) > max(20, counts.total() / 2):
+            raise Unreadable(
+                f"the target {name!r} of {tables[0].file} has {len(counts):,} different texts in {counts.total():,} "
+                f"rows: {_ADVICE}, or confirm that these are classes with --param categories={name}"
+            )
+        groups = words.spellings(counts)
+        if merged := [" = ".join(map(repr, group)) for group in groups if len(group) > 1]:
+            report.warn(f"spellings of {name!r} are read as one class: {listed(merged)} (--param categories={name})")
+        similar: dict[str, list[str]] = {}
+        for group in groups:
+            similar.setdefault(words.fold(group[0]).rstrip(".,;"), []).append(repr(group[0]))
+        if apart := [" and ".join(texts) for texts in similar.values() if len(texts) > 1]:
+            report.warn(f"similar spellings of {name!r} are different classes: {listed(apart)}")
+        return cls(name, sorted(group[0] for group in groups))
+
+    def read(self, table: Table, options: Options, report: Report) -> tuple[Table, np.ndarray]:
+        """The rows that have a label, and their labels."""
+        name = table.need(self.name)
+        if self.classes is None:
+            labels = encoding.numbers_of(table, name, self.unit, options, report)
+            missing = ~np.isfinite(labels)
+        else:
+            texts, codes = words.read(table.columns[name])
+            positions, absent = words.positions(texts, self.classes), words.missing_texts(options)
+            spelled = [self.classes[at] if at >= 0 else text[:200] for text, at in zip(texts, positions, strict=True)]
+            labels, missing = np.array(spelled)[codes], np.array([text in absent for text in texts])[codes]
+        rows = np.flatnonzero(missing)
+        if not len(rows):
+            return table, labels
+        advice = "" if self.classes is None else " (--param missing=WORDS)"
+        report.add("left out", f"{counted(len(rows), 'row')} without {name!r}; first in {table.where(rows[0])}{advice}")
+        return table.without(rows), labels[~missing]
+
+
+def has_classes(labels: np.ndarray) -> bool:
+    """Whether labels are texts or few whole numbers that repeat, and not quantities."""
+    if labels.dtype.kind == "U":
+        return True
+    return _are_whole(labels) and len(np.unique(labels)) <= min(_MOST_CLASSES, max(5, len(labels) * 2 // 3))
+
+
+def typed(labels: np.ndarray, *, classifies: bool) -> np.ndarray:
+    """For a classifier integers if all labels are, else strings; for a regressor numbers."""
+    if labels.dtype.kind == "U":
+        if not classifies:
+            raise Unreadable("a regressor needs a target of numbers; choose a classifier, or another target")
+        return labels
+    if not classifies:
+        return labels
+    return labels.astype(np.int64) if _are_whole(labels) else np.array([str(one) for one in labels.tolist()])
+
+
+def _are_whole(labels: np.ndarray) -> bool:
+    return bool(np.all(labels == np.floor(labels)) and np.all(np.abs(labels) < 2**53))

@@ -1,0 +1,97 @@
+"""Rows for a trained model are read by the model's rules."""
+
+import datetime
+
+import pytest
+
+from polyshare.data.files.sources import Source
+from polyshare.data.inputs import Reader
+from polyshare.data.report import Report, Unreadable
+from tests.support.parcels import (
+    HEADER,
+    changed,
+    features,
+    from_german_excel,
+    parcels,
+    parquet,
+    read,
+    text,
+    write,
+    xlsx,
+)
+
+ROWS = [["Ashby", datetime.date(2024, 3, 14), 3.5, 1200], ["Köln", datetime.date(2024, 9, 2), 36.5, 1500]]
+NAMES = HEADER[:4]
+X = [{"name": "X", "dtype": "float64", "shape": [None, 8]}]
+
+
+@pytest.fixture(scope="module", params=[text, from_german_excel])
+def signature(request, tmp_path_factory):
+    return {"inputs": X, **read(tmp_path_factory.mktemp("data"), request.param(parcels()))[0].rules}
+
+
+def values(folder, signature, data, name="rows.csv", **parameters):
+    report = Report()
+    found = Reader.of(signature, report, parameters).read(Source(name, write(folder, {name: data}) / name))
+    return found.arrays["X"].tolist(), "\n".join(report.text())
+
+
+FILES = {
+    "capitals.csv": lambda rows: text([row[::-1] for row in rows], map(str.title, NAMES[::-1])),
+    "excel.csv": lambda rows: from_german_excel(rows, NAMES),
+    "american.csv": lambda rows: text(changed(rows, "shipped", lambda day: f"{day:%m/%d/%Y}"), NAMES),
+    "bare.csv": lambda rows: text(rows, None),
+    "labelled.csv": lambda rows: text([[*row, "no"] for row in rows], None),
+    "title.csv": lambda rows: "New parcels\n\n" + text(rows, NAMES),
+    "encoded.csv": lambda rows: text(features(rows), None),
+    "encoded.json": lambda rows: str(features(rows)),
+    "rows.json": lambda rows: str(
+        [dict(zip(NAMES, row, strict=True)) for row in changed(rows, "shipped", str)]
+    ).replace("'", '"'),
+    "rows.parquet": lambda rows: parquet(rows, NAMES),
+    "rows.xlsx": lambda rows: xlsx(New=[NAMES, *rows]),
+}
+
+
+@pytest.mark.parametrize("count", [1, 2])
+@pytest.mark.parametrize("name", FILES)
+def test_rows_in_any_form_give_the_same_input(name, count, signature, tmp_path):
+    assert values(tmp_path, signature, FILES[name](ROWS[:count]), name)[0] == features(ROWS[:count])
+
+
+def test_gaps_get_the_training_median_and_unknown_texts_a_notice(signature, tmp_path):
+    x, report = values(tmp_path, signature, "town,shipped,weight,price\nParis,2024-03-14,3.125,\n")
+    prices = sorted(row[3] for row in parcels())
+    assert x == [[0, 0, 0, 19796, 3, 3, 3.125, (prices[74] + prices[75]) / 2]]
+    assert "median; first in rows.csv, line 2, column 'price'" in report
+    assert "in no category; first in rows.csv, line 2, column 'town'" in report
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (text(ROWS, ["town", "shipped", "mass", "price"]), "has no column 'weight'; it has town, shipped, mass"),
+        (text([row[:3] for row in ROWS], None), "has no header and 3 columns, not 4 or 5"),
+        (text(changed(ROWS, "weight", "heavy", {0}), NAMES), "line 2, column 'weight' is not a number"),
+        (text(changed(ROWS, "weight", "8 lb"), NAMES), "has the unit lb"),
+        (text(changed(ROWS, "shipped", 45365), NAMES), "line 2, column 'shipped' is not a date"),
+        (text(changed(ROWS, "shipped", "3/4/2024"), NAMES), "dates=dmy or dates=mdy"),
+    ],
+    ids=range(6),
+)
+def test_rows_that_do_not_fit_are_an_error(data, message, signature, tmp_path):
+    with pytest.raises(Unreadable, match=message):
+        values(tmp_path, signature, data)
+
+
+def test_ambiguous_date_has_the_order_of_the_training_data(tmp_path):
+    rules = read(tmp_path, text(changed(parcels(), "shipped", lambda day: f"{day:%m/%d/%Y}")))[0].rules
+    data = text(changed(ROWS, "shipped", "3/4/2024"), NAMES)
+    assert values(tmp_path, {"inputs": X, **rules}, data)[0][0][4] == 3
+    assert values(tmp_path, {"inputs": X, **rules}, data, dates="dmy")[0][0][4] == 4
+
+
+def test_encoding_of_format_2_keeps_its_meaning(tmp_path):
+    encoding = [*({"column": "a", "equals": one} for one in ("?", "Red", "red")), {"column": "b", "part": "days"}]
+    x, _ = values(tmp_path, {"inputs": X, "encoding": encoding}, "a,b\n?,1970-01-03\nred,\nRed,19700102\n")
+    assert x == [[1, 0, 0, 2], [0, 0, 1, 0], [0, 1, 0, 1]]
