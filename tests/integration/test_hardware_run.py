@@ -117,15 +117,15 @@ def test_inputs_can_be_arrays_rows_or_tables(model, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "text", "message"),
     [
-        ("x.txt", "1", "is not .npy"),
+        ("x.txt", "1", "has 1 column, but the model takes 8"),
         ("x.npy", "1", "can't be read"),
         ("x.json", "{", "can't be read"),
         ("x.json", "[[1, 2], [3]]", "can't be read"),
         ("x.json", "[[1, 2, 3]]", r"Expected: 8.*it takes X float32\[\?, 8\]"),
         ("x.json", "[1, 2, 3]", "takes rows of"),
         ("x.json", '["a"]', "takes float32"),
-        ("x.json", '{"Y": [1], "Z": [2]}', "has Y, Z"),
-        ("x.csv", "a,b\n1\n", "different lengths"),
+        ("x.json", '{"Y": [1], "Z": [2]}', "has 2 columns, but the model takes 8"),
+        ("x.csv", "a,b\n1\n", "line 2 has 1 cell"),
     ],
 )
 def test_invalid_inputs_error_describes_the_expected_inputs(
@@ -201,7 +201,7 @@ def test_cuda_runs_all_nodes_on_the_gpu(model, tmp_path: Path) -> None:
 
 
 def test_every_runtime_build_includes_the_verify_programs() -> None:
-    own = {path.name for path in environment.environment_folder("gate").glob("*.py")}
+    own = environment.programs(environment.environment_folder("gate"))
     for provider in PROVIDERS.values():
         folder = environment.environment_folder(provider.environment.removeprefix("uv:"))
         assert {name for name, _ in environment._files(folder)} == {*own, environment.LOCK}

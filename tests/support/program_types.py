@@ -20,7 +20,7 @@ FLAGS += ["--no-warn-return-any", "--config-file=", "--cache-dir=.mypy_cache/pro
 def main() -> int:
     groups: list[dict[str, Path]] = []
     for name in names():
-        found = programs(environment_folder(name))
+        found = {file: path for file, path in programs(environment_folder(name)).items() if "/" not in file}
         group = next((g for g in groups if all(g.get(file, path) == path for file, path in found.items())), None)
         if group is None:
             groups.append(found)

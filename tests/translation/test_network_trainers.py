@@ -93,4 +93,4 @@ def test_invalid_training_parameters_are_reported(name, parameters, reason, plat
 def test_infinities_are_rejected_with_advice(platform, client, tmp_path) -> None:
     completion, _ = trained(platform, client, tmp_path / "1", "tensorflow", b"a,b,y\n1,2,0\ninf,3,1\n4,5,0\n")
     assert completion["outcome"] == "failed"
-    assert "a network takes no missing values" in completion["reason"]
+    assert "d.csv, line 3, column 'a' is infinite" in completion["reason"]

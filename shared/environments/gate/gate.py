@@ -49,7 +49,7 @@ def gate(file: Path, signature: dict[str, Any], options: dict[str, Any], test: P
     if found["opset"]["ai.onnx"] != options["opset"]:
         raise Refused(f"opset {options['opset']} was requested, but the model has {found['opset']['ai.onnx']}")
     session = open_session(data)
-    known, made, summary = inputs(data, signature, options.get("rows"), test)
+    known, made, summary = inputs(data, {**signature, "example": options.get("example")}, options.get("rows"), test)
     _run_once(session, made)
     found["one_sided"] = branches.cover(model, known, made, seed(data))
     found["basis"] = known.basis

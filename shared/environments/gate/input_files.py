@@ -1,16 +1,19 @@
-"""Reads a user's input files (.npy, .npz, JSON, CSV) in the types and shapes that the model expects."""
+"""Reads a user's input files in the types and shapes that the model expects."""
 
 from __future__ import annotations
 
-import csv
-import json
 import math
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-import encoding
 import numpy as np
 from admit import Refused
+
+from polyshare.data import layout
+from polyshare.data.files import sources
+from polyshare.data.inputs import Reader, Values, takes_images
+from polyshare.data.report import Report, listed
 
 DTYPES = {
     "tensor(float)": "float32", "tensor(double)": "float64", "tensor(float16)": "float16", "tensor(int64)": "int64",
@@ -20,29 +23,65 @@ DTYPES = {
 }  # fmt: skip
 
 
-def read(files: list[dict[str, str]], inputs: list[Any], encoded: encoding.Encoding) -> dict[str, np.ndarray]:
-    """Arrays by input. Each file has the `name` of an input, or "" if it may hold several. Raises Refused.
+@dataclass
+class Feed:
+    """Arrays by input, and the files that they are from, each with its number of rows."""
 
-    `encoded` says how the model's tables become numbers; it may be empty.
-    """
+    arrays: dict[str, np.ndarray] = field(default_factory=dict)
+    files: list[list[tuple[str, int, Values]]] = field(default_factory=list)  # for each --input
+
+    def origins(self) -> dict[str, Any]:
+        """The file and the line of each row, as far as they tell the rows apart."""
+        files = self.files[0] if self.files else []
+        found: dict[str, Any] = {}
+        if len(files) > 1:
+            found["file"] = [name for name, rows, _ in files for _ in range(rows)]
+        if lines := [values.table.lines for _, _, values in files if values.table is not None]:
+            found["line"] = np.concatenate(lines)
+        return found
+
+    def gap(self, row: int) -> str | None:
+        """The place of a row's first value that is missing or infinite."""
+        for files in self.files:
+            at = row
+            for name, rows, values in files:
+                if 0 <= at < rows and (place := values.gap(at, name)):
+                    return place
+                at -= rows
+        return None
+
+
+def read(options: dict[str, Any], inputs: list[Any], report: Report) -> Feed:
+    """The files in the options of run.py. Raises Refused or Unreadable."""
     wanted = {one.name: one for one in inputs}
-    found: dict[str, np.ndarray] = {}
-    for file in files:
-        path, name = Path(file["path"]), file["name"]
+    ranges = options["rules"].get("ranges", {})
+    described = [
+        {"name": one.name, "dtype": DTYPES.get(one.type, ""), "shape": one.shape, "range": ranges.get(one.name)}
+        for one in inputs
+    ]
+    whole = Reader.of({**options["rules"], "inputs": described}, report, options["parameters"])
+    feed = Feed()
+    for file in options["inputs"]:
+        name = file["name"]
         if name and name not in wanted:
             raise Refused(f"the model has no input {name!r}: {describe(inputs)}")
-        try:
-            arrays = _read(path, {name: wanted[name]} if name else wanted, encoded)
-        except (ValueError, OSError, KeyError, RecursionError) as error:
-            raise Refused(f"{file['file']} can't be read: {error}") from error
-        for key, array in arrays.items():
-            if key in found:
+        reader = replace(whole, inputs=[one for one in described if name in ("", one["name"])])
+        parts = []
+        for source in _sources(Path(file["path"]), file["file"], reader):
+            values = reader.read(source)
+            arrays = {key: _shaped(array, wanted[key]) for key, array in values.arrays.items()}
+            rows = max((len(np.atleast_1d(array)) for array in arrays.values()), default=0)
+            parts.append((source.name, rows, replace(values, arrays=arrays)))
+        for key, array in parts[0][2].arrays.items():
+            if key in feed.arrays:
                 raise Refused(f"input {key!r} is given twice")
-            found[key] = _shaped(array, wanted[key])
-    missing = [name for name in wanted if name not in found]
+            with sources.naming(file["file"]):
+                feed.arrays[key] = np.concatenate([one.arrays[key] for *_, one in parts]) if parts[1:] else array
+        feed.files.append(parts)
+    missing = [name for name in wanted if name not in feed.arrays]
     if missing:
         raise Refused(f"nothing is given for input {', '.join(missing)}: {describe(inputs)}")
-    return found
+    return feed
 
 
 def describe(inputs: list[Any]) -> str:
@@ -51,69 +90,19 @@ def describe(inputs: list[Any]) -> str:
     return f"it takes {'; '.join(shown)} (--input NAME=FILE)"
 
 
-def _read(path: Path, wanted: dict[str, Any], encoded: encoding.Encoding) -> dict[str, np.ndarray]:
-    match path.suffix.lower():
-        case ".npy":
-            return {_only(wanted): np.load(path, allow_pickle=False)}
-        case ".npz":
-            with np.load(path, allow_pickle=False) as arrays:
-                return _named(dict(arrays), wanted)
-        case ".json":
-            return _of_json(json.loads(path.read_text("utf-8")), wanted)
-        case ".csv":
-            with path.open(newline="", encoding="utf-8-sig") as file:
-                return _of_table([row for row in csv.reader(file) if row], wanted, encoded)
-    raise ValueError("it is not .npy, .npz, .json or .csv")
-
-
-def _named(arrays: dict[str, np.ndarray], wanted: dict[str, Any]) -> dict[str, np.ndarray]:
-    if len(arrays) == len(wanted) == 1:
-        return {_only(wanted): next(iter(arrays.values()))}
-    other = sorted(set(arrays) - set(wanted))
-    if other:
-        raise ValueError(f"it has {', '.join(other[:5])}, where the inputs are {', '.join(wanted)}")
-    return arrays
-
-
-def _of_json(value: Any, wanted: dict[str, Any]) -> dict[str, np.ndarray]:
-    """An object of arrays, a list of objects (rows), or an array for the only input."""
-    if isinstance(value, list) and value and all(isinstance(row, dict) for row in value):
-        if any(row.keys() != value[0].keys() for row in value):
-            raise ValueError("its rows have different fields")
-        value = {name: [row[name] for row in value] for name in value[0]}
-    if not isinstance(value, dict):
-        return {_only(wanted): np.array(value)}
-    return _named({name: np.array(column) for name, column in value.items()}, wanted)
-
-
-def _of_table(rows: list[list[str]], wanted: dict[str, Any], encoded: encoding.Encoding) -> dict[str, np.ndarray]:
-    """The columns of the model's encoding; those named as the inputs; or, for a single input, all columns in order."""
-    if not rows or any(len(row) != len(rows[0]) for row in rows):
-        raise ValueError("it is empty, or its rows have different lengths")
-    header = [cell.strip() for cell in rows[0]]
-    if encoded and {one["column"] for one in encoded} <= set(header):
-        columns = dict(zip(header, zip(*rows[1:], strict=True), strict=True))
-        return {_only(wanted): encoding.apply(encoded, columns)}
-    if set(wanted) <= set(header):
-        at = {name: header.index(name) for name in wanted}
-        return {name: _column([row[at[name]] for row in rows[1:]], one) for name, one in wanted.items()}
-    one = wanted[_only(wanted)]
-    if not all(map(encoding.is_number, rows[0])) and one.type != "tensor(string)":
-        rows = rows[1:]
-    cells = _column([cell for row in rows for cell in row], one)
-    return {_only(wanted): cells.reshape(len(rows), -1)}
-
-
-def _column(cells: list[str], one: Any) -> np.ndarray:
-    if one.type == "tensor(string)":
-        return np.array(cells, dtype=str)
-    return np.array([float(cell) if cell.strip() else math.nan for cell in cells])
-
-
-def _only(wanted: dict[str, Any]) -> str:
-    if len(wanted) > 1:
-        raise ValueError(f"name its input (NAME=FILE): {', '.join(wanted)}")
-    return next(iter(wanted))
+def _sources(path: Path, name: str, reader: Reader) -> list[sources.Source]:
+    """A file, or the files with data in a folder or an archive."""
+    everything = sources.find(path, name)
+    found = layout.chosen(everything, reader.options)
+    if len(found) > 1 and not reader.options.files:
+        images = [one for one in found if one.suffix in layout.IMAGES and takes_images(reader.inputs)]
+        tables = {one for files in layout.tables(found, Report()).values() for one in files}
+        found = images or [one for one in found if one in tables or one.suffix == ".npy"]
+    if not found:
+        raise Refused(f"{name} has no files that the model takes")
+    if unused := sorted(one.name for one in set(everything) - set(found)):
+        reader.report.add("unused", listed(unused))
+    return found
 
 
 def _shaped(array: np.ndarray, one: Any) -> np.ndarray:
@@ -121,7 +110,7 @@ def _shaped(array: np.ndarray, one: Any) -> np.ndarray:
     dtype = DTYPES.get(one.type)
     if dtype is None:
         raise Refused(f"input {one.name!r} is a {one.type}: only tensors are supported")
-    if (array.dtype.kind in "US") != (dtype == "string") or array.dtype.kind not in "USfiub":
+    if array.dtype.kind not in ("OUS" if dtype == "string" else "fiub"):
         raise Refused(f"input {one.name!r} takes {dtype}, not {array.dtype}")
     array = array.astype(object) if dtype == "string" else _cast(array, dtype, one.name)
     inner = [size for size in one.shape[1:] if isinstance(size, int)]
@@ -135,7 +124,7 @@ def _shaped(array: np.ndarray, one: Any) -> np.ndarray:
 
 def _cast(array: np.ndarray, dtype: str, name: str) -> np.ndarray:
     with np.errstate(all="ignore"):
-        cast = array.astype(dtype)
+        cast = array.astype(dtype, order="C")
     if np.dtype(dtype).kind in "iub" and not np.array_equal(cast.astype(array.dtype), array):
         raise Refused(f"input {name!r} takes {dtype}, but some of its numbers are not")
     return cast

@@ -10,6 +10,7 @@ written last, and files n.<name>:
 | compare | answers.npz, errors.json (the native answers to inputs.npz) | {"measures": …, "more": …} |
 | find | stages.npz (intermediate values of the native model for inputs.npz) | {"first": the first disagreement} |
 
+If the user's example can't be read, the answer to "gate" is {"unreadable": reason}.
 If "more" is not empty, there are new inputs.npz: of the requested round of the search ("search"), or rows outside the
 tolerance, for "find" ("where").
 
@@ -33,6 +34,8 @@ from batches import Batches
 from compare import Comparison
 from gate import Gated, gate, save
 from search import searched
+
+from polyshare.data.report import Unreadable
 
 PAUSE = 0.01  # seconds between checks for the next request
 
@@ -86,6 +89,8 @@ class _Work:
             self.gated = gate(self._file(number, "candidate.onnx"), self.document, self.options, self.test)
         except Refused as error:
             return {"refused": str(error)[:4000]}
+        except Unreadable as error:
+            return {"unreadable": str(error)[:4000]}
         self.comparison = Comparison(self.gated.session, self.document, self.gated.facts, self.options["tolerances"])
         (self.out / f"{number}.model.onnx").write_bytes(self.gated.data)
         self._send(number, self.gated.batches)

@@ -16,7 +16,7 @@ from typing import Any
 import data
 import estimators
 import numpy as np
-from data import ROOT, Data, Refused
+from data import ROOT, Refused
 
 # name → class, file of the model
 BOOSTERS = {
@@ -40,32 +40,27 @@ def train() -> None:
     parameters = data.parameters()
     if parameters.get("estimator") in estimators.ESTIMATORS:
         return estimators.train()
-    target, weights = parameters.pop("target", None), parameters.pop("class_weight", "balanced")
-    rows = Data.training(target)
-    name = parameters.pop("estimator", "xgboost" if rows.has_classes else "xgboost_regressor")
+    weights = parameters.pop("class_weight", "balanced")
+    dataset = data.dataset()
+    name = parameters.pop("estimator", "xgboost" if dataset.has_classes else "xgboost_regressor")
     classifies = not name.endswith("_regressor")
-    labels = rows.labels(classifies=classifies)
-    held_out = data.validation_rows(labels, classifies=classifies, seed=0)
-    patience = parameters.pop("early_stopping_rounds", PATIENCE) if held_out.any() else 0
+    patience = parameters.pop("early_stopping_rounds", PATIENCE)
     if type(patience) is not int or patience < 0:
         raise Refused(f"early_stopping_rounds is a number of rounds, or 0 for all, not {patience!r}")
-    if not patience:
-        held_out[:] = False
-    elif not {"n_estimators", "iterations", "num_boost_round", "num_trees"} & parameters.keys():
+    encoded = data.encode(dataset, classifies=classifies, fill=False)
+    rows, held_out = data.with_validation(encoded, classifies=classifies, seed=0, hold_out=patience > 0)
+    patience = patience if held_out.any() else 0
+    if patience and not {"n_estimators", "iterations", "num_boost_round", "num_trees"} & parameters.keys():
         parameters["n_estimators"] = ROUNDS
     model, package = make_model(name, parameters)
     base = data.base()
-    rows.encode(fill=False, like=base.get("encoding"))
-    classes = np.unique(labels) if classifies else None
+    classes = np.unique(rows.y) if classifies else None
     _check_base(base, package, classes)
-
-    def targets(labels: np.ndarray) -> np.ndarray:
-        """XGBoost takes classes as numbers, and the files of LightGBM have numbers only."""
-        return labels if classes is None or package == "catboost" else data.class_numbers(labels, classes)
-
-    print(f"training {name} on {len(rows.x)} rows of {rows.x.shape[1]} features")
-    y = targets(labels)
-    weight = data.class_weights(labels, weights if classifies else None)
+    print(f"training {name} on {len(encoded.train.y)} rows of {rows.x.shape[1]} features")
+    # XGBoost takes classes as numbers, and the files of LightGBM have numbers only.
+    numbered = None if package == "catboost" else classes
+    y = rows.y if numbered is None else np.searchsorted(numbered, rows.y)
+    weight = data.class_weights(rows.y, weights if classifies else None)
     more = _more(model, package, patience, str(data.BASE / base["model"]) if base else None)
     if patience:
         more["eval_set"] = [(rows.x[held_out], y[held_out])]
@@ -75,17 +70,15 @@ def train() -> None:
         raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
     file = BOOSTERS[name][1]
     _save(model, package, str(ROOT / "model" / file))
-    metrics: dict[str, Any] = {"train_rows": len(rows.x), "train_score": float(model.score(rows.x, y))}
 
-    def scores(x: np.ndarray, y: np.ndarray, prefix: str = "") -> dict[str, float]:
-        return data.scores(model.predict(x).reshape(len(x)), y, classifies=classifies, prefix=prefix)
+    def predict(x: np.ndarray) -> np.ndarray:
+        answers = model.predict(x).reshape(len(x))
+        return answers if numbered is None else numbered[answers]
 
-    if patience:
-        metrics |= scores(rows.x[held_out], y[held_out], "validation_")
-    test = rows.test(target)
-    if test is not None:
-        metrics |= {"test_rows": len(test.x), **scores(test.x, targets(test.labels(classifies=classifies)))}
-    return data.save_report(signature(package, file, rows, classes), metrics)
+    metrics = data.all_scores(predict, encoded, classifies=classifies)
+    if patience and encoded.validation is None:
+        metrics |= data.scores(predict(rows.x[held_out]), rows.y[held_out], classifies=classifies, prefix="validation_")
+    return data.save_report(signature(package, file, classes) | data.description(encoded, "float64"), metrics)
 
 
 def _check_base(base: dict[str, Any], package: str, classes: np.ndarray | None) -> None:
@@ -132,14 +125,12 @@ def make_model(name: str, parameters: dict[str, Any]) -> tuple[Any, str]:
         raise Refused(f"{name} can't be made with these parameters: {error}") from error
 
 
-def signature(package: str, file: str, rows: Data, classes: np.ndarray | None) -> dict[str, Any]:
-    """The model's inputs and outputs; null stands for the number of rows."""
+def signature(package: str, file: str, classes: np.ndarray | None) -> dict[str, Any]:
     return {
         "framework": package,
         "framework_version": importlib.import_module(package).__version__,
         "model": file,
         "classes": None if classes is None else classes.tolist(),
-        **rows.description("float64"),
     }
 
 

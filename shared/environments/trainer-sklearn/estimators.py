@@ -1,11 +1,10 @@
 """Trains a scikit-learn model.
 
-Reads the channel train (and test, for the score): CSV files with a target column, .npz files with X and y, or folders
-<label>/<file>.npy or .csv with one sample per file. Parameters: `estimator` (see ESTIMATORS; the default is a linear
-model for classes or for numbers, as the target needs), `target` (a column, default the last), `scale` (standardise
-features, default true where it matters), `seed` (default 0), and all parameters of the estimator itself; classes weigh
-the same unless `class_weight` is null. Writes model.skops, signature.json and metrics.json; the same inputs give the
-same bytes. Without test data, the metrics are of a second model that was trained without a tenth of the rows.
+docs/data.md describes the data and the parameters for reading them. Further parameters: `estimator` (see ESTIMATORS;
+the default is a linear model for classes or for numbers, as the target needs), `scale` (standardise features, default
+true where it matters), `seed` (default 0), and all parameters of the estimator itself; classes weigh the same unless
+`class_weight` is null. Writes model.skops, signature.json and metrics.json; the same inputs give the same bytes.
+Without test or validation data, the metrics are of a second model that was trained without a tenth of the rows.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ import data
 import numpy as np
 import sklearn
 import skops.io
-from data import ROOT, Data, Refused
+from data import ROOT, Refused
 from sklearn.base import clone, is_classifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
@@ -55,32 +54,26 @@ def train() -> None:
     if data.base():
         raise Refused("scikit-learn's estimators can't continue the training of a model: leave out the input base")
     parameters = data.parameters()
-    target = parameters.pop("target", None)
-    rows = Data.training(target)
-    parameters.setdefault("estimator", "logistic_regression" if rows.has_classes else "ridge")
+    dataset = data.dataset()
+    parameters.setdefault("estimator", "logistic_regression" if dataset.has_classes else "ridge")
     model, name = make_model(parameters)
-    rows.encode(fill=not get_tags(model).input_tags.allow_nan)
     classifies = is_classifier(model)
-    y = rows.labels(classifies=classifies)
-    print(f"training {name} on {len(rows.x)} rows of {rows.x.shape[1]} features")
+    rows = data.encode(dataset, classifies=classifies, fill=not get_tags(model).input_tags.allow_nan)
+    x, y = rows.train.x, rows.train.y
+    print(f"training {name} on {len(x)} rows of {x.shape[1]} features")
     with warnings.catch_warnings():
         warnings.simplefilter("default")
         try:
-            model.fit(rows.x, y)
+            model.fit(x, y)
         except ValueError as error:
             raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
     (ROOT / "model" / "model.skops").write_bytes(canonical(skops.io.dumps(model)))
-    metrics: dict[str, Any] = {"train_rows": len(rows.x), "train_score": float(model.score(rows.x, y))}
-    test = rows.test(target)
+    metrics = data.all_scores(model.predict, rows, classifies=classifies)
     held_out = data.validation_rows(y, classifies=classifies, seed=0)
-    if test is not None:
-        labels = test.labels(classifies=classifies)
-        metrics |= {"test_rows": len(test.x), **data.scores(model.predict(test.x), labels, classifies=classifies)}
-    elif held_out.any():  # measured on a second model, which has not seen these rows
-        other = clone(model).fit(rows.x[~held_out], y[~held_out])
-        answers = other.predict(rows.x[held_out])
+    if rows.test is None and rows.validation is None and held_out.any():
+        answers = clone(model).fit(x[~held_out], y[~held_out]).predict(x[held_out])
         metrics |= data.scores(answers, y[held_out], classifies=classifies, prefix="validation_")
-    data.save_report(signature(model, rows), metrics)
+    data.save_report(signature(model) | data.description(rows, "float64"), metrics)
 
 
 def make_model(parameters: dict[str, Any]) -> tuple[Any, str]:
@@ -116,8 +109,8 @@ def make_model(parameters: dict[str, Any]) -> tuple[Any, str]:
     return (make_pipeline(StandardScaler(), estimator) if scale else estimator), name
 
 
-def signature(model: Any, rows: Data) -> dict[str, Any]:
-    """The model's inputs and outputs; null stands for the number of rows."""
+def signature(model: Any) -> dict[str, Any]:
+    """The model's outputs; null stands for the number of rows."""
     kind = np.asarray(getattr(model, "classes_", np.zeros(1))).dtype.kind
     label = "int64" if kind == "i" else "string" if kind == "U" else "float64"
     outputs: list[dict[str, Any]] = [
@@ -132,7 +125,6 @@ def signature(model: Any, rows: Data) -> dict[str, Any]:
         "model": "model.skops",
         "outputs": outputs,
         "classes": classes,
-        **rows.description("float64"),
     }
 
 

@@ -1,4 +1,4 @@
-"""A network of dense layers in PyTorch. The trainer of uv:torch saves this file as the model's model.py."""
+"""Networks for rows and for images in PyTorch. The trainer of uv:torch saves this file as the model's model.py."""
 
 from __future__ import annotations
 
@@ -38,3 +38,22 @@ class MLP(nn.Module):
     def scores(self, rows: Tensor) -> Tensor:
         """Logits of classes, or numbers in units of the target's deviation."""
         return self.layers((rows - self.mean) / self.deviation)
+
+
+class ConvNet(MLP):
+    """For images: X is (rows, features, size, size), from 0 to 1. Convolutions come before the dense layers."""
+
+    def __init__(
+        self, features: int, size: int, hidden: list[int], outputs: int, activation: str, classifies: bool
+    ) -> None:
+        blocks: list[nn.Module] = []
+        before, after = features, 16
+        while size > 4:
+            blocks += [nn.Conv2d(before, after, 3, padding=1), nn.MaxPool2d(2), nn.ReLU()]
+            before, after, size = after, min(2 * after, 64), size // 2
+        super().__init__(before * size * size, hidden, outputs, activation, classifies)
+        self.convolutions = nn.Sequential(*blocks, nn.Flatten())
+        self.mean, self.deviation = torch.zeros(features), torch.ones(features)
+
+    def scores(self, rows: Tensor) -> Tensor:
+        return self.layers(self.convolutions((rows - self.mean[:, None, None]) / self.deviation[:, None, None]))

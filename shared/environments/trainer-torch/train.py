@@ -17,6 +17,8 @@ import torch
 from safetensors.torch import load_file, save_file
 from torch.nn import functional
 
+_BATCH = 128  # rows that are answered at once
+
 
 def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[str, Any]]:
     """Train the network and save it with its source."""
@@ -29,9 +31,10 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
         "outputs": rows.outputs,
         "activation": plan.activation,
         "classifies": plan.classifies,
+        **({"size": rows.x.shape[2]} if rows.x.ndim == 4 else {}),
     }
     device = "cuda" if torch.cuda.is_available() else "cpu"
-    model = mlp.MLP(**arguments).to(device)
+    model = (mlp.ConvNet if "size" in arguments else mlp.MLP)(**arguments).to(device)
     model.mean.copy_(torch.from_numpy(rows.mean))
     model.deviation.copy_(torch.from_numpy(rows.deviation))
     if not plan.classifies:
@@ -48,7 +51,7 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
     optimiser = torch.optim.Adam(model.parameters(), plan.learning_rate_init)
 
     def loss_of(batch: torch.Tensor) -> torch.Tensor:
-        answers = model.scores(x[batch])
+        answers = model.scores(_scaled(x[batch]))
         if plan.classifies:
             return (functional.cross_entropy(answers, y[batch], reduction="none") * weights[batch]).mean()
         return functional.mse_loss(answers, (y[batch] - model.offset) / model.factor)
@@ -65,7 +68,7 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
 
     def measure() -> float:
         with torch.no_grad():
-            return loss_of(held_out).item()
+            return sum(loss_of(batch).item() * len(batch) for batch in held_out.split(_BATCH)) / len(held_out)
 
     def weights_now() -> dict[str, torch.Tensor]:
         return {name: value.clone() for name, value in model.state_dict().items()}
@@ -79,7 +82,7 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
         "framework_version": torch.__version__,
         "model": "model.safetensors",
         "source": "model.py",
-        "class": "MLP",
+        "class": type(model).__name__,
         "arguments": arguments,
     }
     return lambda x: _answers(model, x), description
@@ -87,8 +90,12 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
 
 def _answers(model: mlp.MLP, x: np.ndarray) -> np.ndarray:
     with torch.no_grad():
-        return model(torch.from_numpy(x)).numpy()
+        return torch.cat([model(_scaled(batch)) for batch in torch.from_numpy(x).split(_BATCH)]).numpy()
+
+
+def _scaled(x: torch.Tensor) -> torch.Tensor:
+    return x / 255 if x.dtype == torch.uint8 else x
 
 
 if __name__ == "__main__":
-    data.main(lambda: network.train(fit))
+    data.main(lambda: network.train(fit, images=True))

@@ -1,26 +1,28 @@
-"""The common part of all trainers: parameters, rows of data, signature and metrics. Needs only numpy.
+"""The common part of all trainers: parameters, rows of data, signature and metrics.
 
 A trainer's train.py ends in `data.main(train)`.
 """
 
 from __future__ import annotations
 
-import csv
+import ast
 import json
 import math
 import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import encoding
 import numpy as np
-from encoding import Columns, Encoding
+
+from polyshare.data.options import PARAMETERS
+from polyshare.data.report import Unreadable
+from polyshare.data.training.dataset import Dataset, Encoded, Rows
 
 ROOT = Path("/opt/ml")
 BASE = ROOT / "input/data/base"
-_MOST_CLASSES = 50  # whole numbers with more values are quantities
 
 
 class Refused(Exception):
@@ -32,19 +34,71 @@ def main(train: Callable[[], None]) -> None:
     os.umask(0o022)
     try:
         train()
-    except Refused as error:
+    except (Refused, Unreadable) as error:
         (ROOT / "output" / "failure").write_text(str(error), "utf-8")
         sys.exit(str(error))
 
 
 def parameters() -> dict[str, Any]:
-    """The job's hyperparameters.json. SageMaker writes all values as strings: those that are JSON are parsed."""
-    found = {}
-    for name, text in json.loads((ROOT / "input/config/hyperparameters.json").read_text("utf-8")).items():
-        try:
-            found[name] = json.loads(text) if isinstance(text, str) else text
-        except ValueError:
+    """The job's parameters without those of the reader. Texts that are JSON or Python values are parsed."""
+    found: dict[str, Any] = {}
+    for name, text in _texts().items():
+        if name not in PARAMETERS:
             found[name] = text
+            for parse in (json.loads, ast.literal_eval):
+                with suppress(ValueError, SyntaxError, TypeError):
+                    value = parse(text)
+                    found[name] = list(value) if isinstance(value, tuple) else value
+                    break
+    return found
+
+
+def dataset(*, images: bool = False, **defaults: str) -> Dataset:
+    """The job's data, to be encoded. `images` says whether the trainer takes images."""
+    stated = {
+        name: text for name, text in _texts().items() if name in PARAMETERS and (name, text) != ("target", "null")
+    }
+    return Dataset(ROOT / "input/data", defaults | stated, images=images)
+
+
+def encode(dataset: Dataset, *, classifies: bool, fill: bool) -> Encoded:
+    """The rows, with the features of the base model if there is one. Prints and saves how they were read."""
+    try:
+        return dataset.encode(classifies=classifies, fill=fill, like=base().get("encoding"))
+    finally:
+        text = "".join(f"{line}\n" for line in dataset.report.text())
+        (ROOT / "output/data-report.txt").write_text(text, "utf-8")
+        print(text, end="")
+
+
+def description(rows: Encoded, dtype: str) -> dict[str, Any]:
+    """The part of signature.json about the input X and the columns that it is made from."""
+    x = rows.train.x
+    ranges: list[Any] = [0, 1]  # of pixels
+    if x.ndim == 2:
+        known = x if np.isfinite(x).all() else np.where(np.isfinite(x), x, 0.0)
+        ranges = np.stack([known.min(0), known.max(0)], axis=1).tolist()
+    return {"inputs": [{"name": "X", "dtype": dtype, "shape": [None, *x.shape[1:]], "range": ranges}], **rows.rules}
+
+
+def with_validation(rows: Encoded, *, classifies: bool, seed: int, hold_out: bool) -> tuple[Rows, np.ndarray]:
+    """All rows of a training, and which of them only measure it: the validation split, else with `hold_out` a tenth."""
+    train, validation = rows.train, rows.validation
+    if validation is None:
+        return train, validation_rows(train.y, classifies=classifies, seed=seed) & hold_out
+    known = np.isin(validation.y, train.y) | (not classifies)  # a loss needs a class for each row
+    both = Rows(np.concatenate([train.x, validation.x[known]]), np.concatenate([train.y, validation.y[known]]))
+    return both, np.arange(len(both.y)) >= len(train.y)
+
+
+def all_scores(predict: Callable[[np.ndarray], np.ndarray], rows: Encoded, *, classifies: bool) -> dict[str, float]:
+    """The metrics on each split of the dataset. `predict` answers with labels or numbers."""
+    own = scores(predict(rows.train.x), rows.train.y, classifies=classifies)
+    found = {"train_rows": len(rows.train.y), "train_score": own["accuracy" if classifies else "r2"]}
+    if rows.validation is not None:
+        found |= scores(predict(rows.validation.x), rows.validation.y, classifies=classifies, prefix="validation_")
+    if rows.test is not None:
+        found |= {"test_rows": len(rows.test.y), **scores(predict(rows.test.x), rows.test.y, classifies=classifies)}
     return found
 
 
@@ -60,7 +114,7 @@ def base() -> dict[str, Any]:
     if not BASE.is_dir():
         return {}
     try:
-        return dict(json.loads((BASE / "signature.json").read_text("utf-8")))
+        return dict(json.loads((BASE / "signature.json").read_bytes()))
     except (OSError, ValueError, TypeError) as error:
         raise Refused(
             f"the model in the channel base has no readable signature.json ({error}): this trainer continues the "
@@ -108,175 +162,6 @@ def scores(answers: np.ndarray, y: np.ndarray, *, classifies: bool, prefix: str 
     return {prefix + name: float(value) for name, value in found.items()}
 
 
-def class_numbers(labels: np.ndarray, classes: np.ndarray) -> np.ndarray:
-    """The position of each label in `classes`, which are sorted. Raises Refused on a label that is not there."""
-    unknown = np.setdiff1d(labels, classes).tolist()
-    if unknown:
-        raise Refused(f"the test rows have the label {unknown[0]!r}, but the training rows don't")
-    return np.searchsorted(classes, labels)
-
-
-class Data:
-    """Rows of numbers and their labels. `used` is the encoding of their table, if they are from one."""
-
-    def __init__(self, parts: list[tuple[np.ndarray, list[Any]]], table: _Table | None, channel: str) -> None:
-        self._parts, self._table, self._channel = parts, table, channel
-        self._used: Encoding | None = None
-        self._text_labels = False  # of the training data, even if all of these are numbers
-        self.x = np.zeros((0, 0))
-        self.y = [label for _, labels in parts for label in labels] + (table.labels if table else [])
-
-    @property
-    def has_classes(self) -> bool:
-        """Whether the labels are texts or few whole numbers, and not quantities."""
-        try:
-            numbers = np.array([float(label) for label in self.y])
-        except ValueError:
-            return True
-        return bool(np.all(numbers == np.floor(numbers))) and len(np.unique(numbers)) <= _MOST_CLASSES
-
-    def encode(self, *, fill: bool, like: Encoding | None = None) -> Data:
-        """Make the rows `x`. `fill` replaces missing numbers by the column's median; `like` is an encoding to use."""
-        parts = [x for x, _ in self._parts]
-        if self._table is not None:
-            self._used = like or _chosen(self._table.columns, fill=fill)
-            try:
-                parts.append(encoding.apply(self._used, self._table.columns))
-            except ValueError as error:
-                raise Refused(f"the table in channel {self._channel} {error}") from error
-        widths = {x.shape[1] for x in parts}
-        if len(widths) > 1:
-            raise Refused(f"the files have different numbers of features: {sorted(widths)}")
-        self.x = np.concatenate(parts).astype(np.float64)
-        return self
-
-    def description(self, dtype: str) -> dict[str, Any]:
-        """The part of signature.json about the input X and the columns that it is made from."""
-        known = np.where(np.isfinite(self.x), self.x, 0.0)
-        ranges = [[float(low), float(high)] for low, high in zip(known.min(0), known.max(0), strict=True)]
-        about = {"inputs": [{"name": "X", "dtype": dtype, "shape": [None, self.x.shape[1]], "range": ranges}]}
-        return about if self._table is None else {**about, "encoding": self._used or [], "target": self._table.target}
-
-    def labels(self, *, classifies: bool) -> np.ndarray:
-        """For a classifier integers if all labels are, else strings; for a regressor numbers."""
-        texts = [str(label) for label in self.y]
-        if classifies and self._text_labels:
-            return np.array(texts)
-        try:
-            numbers = np.array([float(text) for text in texts])
-        except ValueError:
-            if not classifies:
-                raise Refused("a regressor needs a target of numbers; choose a classifier, or another target") from None
-            return np.array(texts)
-        if classifies and np.all(numbers == np.floor(numbers)) and np.all(np.abs(numbers) < 2**53):
-            return numbers.astype(np.int64)
-        return np.array(texts) if classifies else numbers
-
-    @classmethod
-    def training(cls, target: Any) -> Data:
-        """The training data, to be encoded; `target` is the column of labels in CSV files, by default the last."""
-        return cls._read(ROOT / "input/data/train", target)
-
-    def test(self, target: Any) -> Data | None:
-        """The test data that go with these training data; None if the job has none."""
-        folder = ROOT / "input/data/test"
-        if not folder.is_dir() or not any(folder.iterdir()):
-            return None
-        found = self._read(folder, target).encode(fill=False, like=self._used)
-        if found.x.shape[1:] != self.x.shape[1:]:
-            raise Refused(f"the test rows have {found.x.shape[1]} features, the training rows {self.x.shape[1]}")
-        found._text_labels = self.labels(classifies=True).dtype.kind == "U"
-        return found
-
-    @classmethod
-    def _read(cls, folder: Path, target: Any) -> Data:
-        """All files of a channel together. Raises Refused naming a file that can't be read."""
-        files = sorted(path for path in folder.rglob("*") if path.is_file() and path.name != "dataset.json")
-        parts: list[tuple[np.ndarray, list[Any]]] = []  # rows and labels
-        table: _Table | None = None
-        for path in files:
-            kind = path.suffix.lower()
-            label = path.parent.name if path.parent != folder else None
-            try:
-                if kind == ".npz":
-                    parts.append(_from_npz(path))
-                elif kind == ".npy" and label is not None:
-                    parts.append((np.load(path, allow_pickle=False).reshape(1, -1), [label]))
-                elif kind == ".csv" and label is not None:
-                    parts.append((_numbers(_rows(path)).reshape(1, -1), [label]))
-                elif kind == ".csv":
-                    table = _Table.read(path, target, table)
-            except (OSError, ValueError) as error:
-                raise Refused(f"{path.relative_to(folder)} can't be read: {error}") from error
-        if not parts and table is None:
-            raise Refused(
-                f"channel {folder.name} has no data that this trainer reads: .csv with a target column, .npz with X "
-                "and y, or <label>/<file>.npy or .csv. For other data bring your own trainer (--source)"
-            )
-        return cls(parts, table, folder.name)
-
-
-class _Table:
-    """The rows of CSV files with the same columns; rows without a label are left out."""
-
-    def __init__(self, header: list[str], column: int) -> None:
-        self.header, self.target = header, header[column]
-        self.columns: dict[str, list[str]] = {name: [] for name in header if name != self.target}
-        self.labels: list[str] = []
-
-    @classmethod
-    def read(cls, path: Path, target: Any, earlier: _Table | None) -> _Table:
-        """The table with the rows of one more file."""
-        rows = _rows(path)
-        header = encoding.header(rows)
-        if not rows:
-            raise Refused(f"{path.name} has a header and no rows")
-        if target is not None and str(target) not in header:
-            raise Refused(f"{path.name} has no column {target!r}; it has {', '.join(header)[:500]}")
-        if len(set(header)) < len(header):
-            raise Refused(f"{path.name} has two columns of the same name: {', '.join(header)[:500]}")
-        if any(len(row) != len(header) for row in rows):
-            raise Refused(f"{path.name}: not all rows have {len(header)} cells")
-        table = earlier or cls(header, header.index(str(target)) if target is not None else -1)
-        if set(header) != set(table.header):
-            raise Refused(f"{path.name} has other columns than the files before it: {', '.join(header)[:500]}")
-        labels = [row[header.index(table.target)].strip() for row in rows]
-        kept = [row for row, label in zip(rows, labels, strict=True) if label]
-        if len(kept) < len(rows):
-            print(f"{path.name}: left out {len(rows) - len(kept)} rows without a {table.target}")
-        table.labels += [label for label in labels if label]
-        for name, cells in table.columns.items():
-            position = header.index(name)
-            cells += [row[position] for row in kept]
-        return table
-
-
-def _chosen(columns: Columns, *, fill: bool) -> Encoding:
-    found, left_out = encoding.choose(columns, fill=fill)
-    if left_out:
-        print(f"left out, because their texts hardly repeat: {', '.join(left_out)}")
-    if not found:
-        raise Refused(f"no column can be used as a feature: {', '.join(columns)[:500]} have texts that hardly repeat")
-    return found
-
-
-def _from_npz(path: Path) -> tuple[np.ndarray, list[Any]]:
-    with np.load(path, allow_pickle=False) as arrays:
-        if "X" not in arrays or "y" not in arrays:
-            raise Refused(f"{path.name} has {', '.join(arrays.files)}: it needs X and y")
-        x, y = arrays["X"], arrays["y"]
-    if len(x) != len(y) or not len(x):
-        raise Refused(f"{path.name}: X has {len(x)} rows and y {len(y)}")
-    return x.reshape(len(x), -1), y.tolist()
-
-
-def _rows(path: Path) -> list[list[str]]:
-    with path.open(newline="", encoding="utf-8-sig") as file:
-        rows = [row for row in csv.reader(file) if row]
-    if not rows:
-        raise Refused(f"{path.name} is empty")
-    return rows
-
-
-def _numbers(rows: list[list[str]]) -> np.ndarray:
-    return np.array([[float(cell) if cell.strip() else math.nan for cell in row] for row in rows])
+def _texts() -> dict[str, str]:
+    """The job's hyperparameters.json, in which all values are strings, as in SageMaker."""
+    return dict(json.loads((ROOT / "input/config/hyperparameters.json").read_text("utf-8")))

@@ -17,7 +17,9 @@ from typing import Any, TypeVar
 
 import data
 import numpy as np
-from data import Data, Refused
+from data import Refused
+
+from polyshare.data.training.dataset import Encoded
 
 ESTIMATORS = ("mlp", "mlp_regressor")
 ACTIVATIONS = ("relu", "tanh", "logistic", "identity")
@@ -59,7 +61,7 @@ class Base:
 
 @dataclass(frozen=True)
 class Rows:
-    """Training rows in float32. `y` has the position of each label in `classes`, or a regressor's numbers.
+    """Training rows in float32, or images in uint8. `y` has each label's position in `classes`, or numbers.
 
     The network standardises its inputs by `mean` and `deviation`, and a regressor's answers by `offset` and `factor`.
     `held_out` rows measure each epoch instead of training the network.
@@ -85,39 +87,32 @@ T = TypeVar("T")
 Predict = Callable[[np.ndarray], np.ndarray]  # rows → a column per class with its probability, or one of numbers
 
 
-def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]]) -> None:
+def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images: bool = False) -> None:
     """Train on the job's data. `fit` saves the network, and returns it and its part of signature.json."""
-    parameters = data.parameters()
-    target = parameters.pop("target", None)
-    table = Data.training(target)
     base = data.base()
     if base and "network" not in base:
         raise Refused("the model in the channel base is not a network of this trainer: continue it with --source")
-    plan = _plan({"estimator": ESTIMATORS[not table.has_classes], **parameters, **base.get("network", {})})
-    rows = _rows(table.encode(fill=True, like=base.get("encoding")), plan, base)
-    print(f"training on {len(rows.x)} rows of {rows.x.shape[1]} features")
-    predict, description = fit(plan, rows)
+    shape = base["inputs"][0]["shape"] if base else []
+    dataset = data.dataset(images=images, **({"image_size": str(shape[3])} if len(shape) == 4 else {}))
+    plan = _plan({"estimator": ESTIMATORS[not dataset.has_classes], **data.parameters(), **base.get("network", {})})
+    encoded = data.encode(dataset, classifies=plan.classifies, fill=True)
+    rows = _rows(encoded, plan, base)
+    print(f"training on {len(encoded.train.y)} rows of {rows.x[0].size} features")
+    outputs, description = fit(plan, rows)
 
-    def scores(x: np.ndarray, y: np.ndarray, prefix: str = "") -> dict[str, float]:
-        answers = predict(x.astype(np.float32))
-        answers = answers.argmax(1) if plan.classifies else answers[:, 0]
-        return data.scores(answers, y, classifies=plan.classifies, prefix=prefix)
+    def predict(x: np.ndarray) -> np.ndarray:
+        answers = outputs(x.astype(rows.x.dtype, copy=False))
+        return np.array(rows.classes)[answers.argmax(1)] if plan.classifies else answers[:, 0]
 
-    metrics = {
-        "train_rows": len(rows.x),
-        "train_score": scores(rows.x, rows.y)["accuracy" if plan.classifies else "r2"],
-    }
-    if rows.held_out.any():
-        metrics |= scores(rows.x[rows.held_out], rows.y[rows.held_out], "validation_")
-    test = table.test(target)
-    if test is not None:
-        y = _targets(test.labels(classifies=plan.classifies), rows.classes)
-        metrics |= {"test_rows": len(test.x), **scores(test.x, y)}
+    metrics = data.all_scores(predict, encoded, classifies=plan.classifies)
+    if rows.held_out.any() and encoded.validation is None:
+        answers, y = predict(rows.x[rows.held_out]), encoded.train.y[rows.held_out]
+        metrics |= data.scores(answers, y, classifies=plan.classifies, prefix="validation_")
     signature = {
         **description,
         "classes": rows.classes,
         "network": {"hidden_layer_sizes": list(plan.hidden_layer_sizes), "activation": plan.activation},
-        **table.description("float32"),
+        **data.description(encoded, "float32"),
     }
     data.save_report(signature, metrics)
 
@@ -133,7 +128,7 @@ def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | 
         found = loss if measure is None else measure()
         report = {"epoch": epoch, "loss": loss} | ({} if measure is None else {"validation_loss": found})
         print(json.dumps(report))
-        if measure is None or found < best:
+        if measure is None or not plan.patience or found < best:
             best, since, kept = found, 0, weights()
         else:
             since += 1
@@ -184,42 +179,38 @@ def _plan(parameters: dict[str, Any]) -> Plan:
     )
 
 
-def _rows(table: Data, plan: Plan, base: dict[str, Any]) -> Rows:
-    x = table.x.astype(np.float32)
-    if not np.all(np.isfinite(x)):
-        raise Refused("a network takes no missing values and no infinities: fill them in, or choose trees (uv:sklearn)")
-    labels = table.labels(classifies=plan.classifies)
-    classes = np.unique(labels).tolist() if plan.classifies else None
-    if classes is not None and len(classes) < 2:
-        raise Refused(f"all rows have the label {classes[0]!r}: a classifier needs two or more")
-    width = x.shape[1]
-    mean, deviation = np.zeros(width, np.float32), np.ones(width, np.float32)
-    if plan.scale:
+def _rows(encoded: Encoded, plan: Plan, base: dict[str, Any]) -> Rows:
+    rows, held_out = data.with_validation(
+        encoded, classifies=plan.classifies, seed=plan.seed, hold_out=plan.patience > 0
+    )
+    x, labels, width = rows.x, rows.y, rows.x.shape[1]
+    mean, deviation = np.full(width, 0.5, np.float32), np.full(width, 0.25, np.float32)  # of the channels of images
+    if x.ndim == 2:
+        x = x.astype(np.float32, order="C")
+        if not np.all(np.isfinite(x)):
+            raise Refused("a network takes no missing values and no infinities: fill them in, or choose trees")
         mean, deviation = x.mean(0, dtype=np.float64).astype(np.float32), x.std(0, dtype=np.float64).astype(np.float32)
         deviation[deviation == 0] = 1  # a column of one value
+    if not plan.scale:
+        mean[:], deviation[:] = 0, 1
+    classes = np.unique(labels).tolist() if plan.classifies else None
     offset = factor = 0.0
     if classes is None:
         offset, factor = float(np.mean(labels)), float(np.std(labels)) or 1.0
-    held_out = data.validation_rows(labels, classifies=plan.classifies, seed=plan.seed)
-    if not plan.patience:
-        held_out[:] = False
+    y = labels.astype(np.float32) if classes is None else np.searchsorted(classes, labels)
     weights = data.class_weights(labels, plan.class_weight if plan.classifies else None).astype(np.float32)
-    start = _start(base, classes, width) if base else None
-    return Rows(x, _targets(labels, classes), classes, mean, deviation, offset, factor, weights, held_out, start)
+    start = _start(base, classes, list(x.shape[1:])) if base else None
+    return Rows(x, y, classes, mean, deviation, offset, factor, weights, held_out, start)
 
 
-def _start(base: dict[str, Any], classes: list[Any] | None, width: int) -> Base:
+def _start(base: dict[str, Any], classes: list[Any] | None, shape: list[int]) -> Base:
     """The network in the channel base. Raises Refused if it is for other data."""
-    takes = base["inputs"][0]["shape"][1]
-    if takes != width:
-        raise Refused(f"the network in the channel base takes {takes} features, not {width}")
+    takes = base["inputs"][0]["shape"][1:]
+    if takes != shape:
+        raise Refused(f"the network in the channel base takes rows of {takes}, not {shape}")
     if (base["classes"] is None) != (classes is None):
         raise Refused("the network in the channel base answers with classes and not numbers, or the other way round")
     return Base(data.BASE / base["model"], base["classes"] == classes)
-
-
-def _targets(labels: np.ndarray, classes: list[Any] | None) -> np.ndarray:
-    return labels.astype(np.float32) if classes is None else data.class_numbers(labels, np.array(classes))
 
 
 def _whole(value: Any, low: int, high: int) -> bool:

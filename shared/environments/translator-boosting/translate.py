@@ -60,6 +60,7 @@ def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[
         "inputs": inputs,
         "outputs": trees.outputs,
         "classes": trees.classes,
+        "features": loading.feature_names(found.trees),
         "limits": build.limits,
         "native": {"classes": trees.classes},
     }

@@ -57,6 +57,7 @@ def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any
         "inputs": inputs,
         "outputs": outputs,
         "classes": classes,
+        "features": loading.feature_names(model),
         "limits": build.limits,
     }
     return graph.SerializeToString(deterministic=True), signature

@@ -81,6 +81,15 @@ def inputs_of(model: Any, stated: list[dict[str, Any]], dtype: str) -> list[dict
     return derived
 
 
+def feature_names(model: Any) -> list[str]:
+    """The names of the columns that a model or a booster was fitted on; none if they are only numbers."""
+    own = (getattr(model, name, None) for name in ("feature_names_in_", "feature_names", "feature_names_"))
+    names: Any = next((one for one in own if one is not None), [])
+    if hasattr(model, "feature_name"):  # LightGBM's booster
+        names = model.feature_name()
+    return [] if all(str(name).removeprefix("Column_").isdecimal() for name in names) else list(map(str, names))
+
+
 def check_stated(stated: list[dict[str, Any]], derived: list[dict[str, Any]]) -> None:
     """Raises Unsupported if the model's description has other inputs than the model."""
     if not stated or len(stated) == len(derived) > 1:

@@ -6,11 +6,13 @@ from collections.abc import Sequence
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.cli.output import echo, fields, heading, label, style
-from polyshare.domain.metadata import Metadata
+from polyshare.domain.metadata import DATA_REPORT, Metadata
 
 
 def print_document(document: AssetDocument, aliases: Sequence[str] = ()) -> None:
     """Print an asset's contract, metadata and lineage."""
+    from polyshare.verify.document import data_report
+
     if document.revoked is not None:
         echo(style(f"REVOKED: {document.revoked.reason}", fg="red", bold=True))
     heading("contract")
@@ -30,10 +32,20 @@ def print_document(document: AssetDocument, aliases: Sequence[str] = ()) -> None
     for title, sealed in (("metadata", document.metadata), ("result", document.result and document.result.metadata)):
         if sealed:
             heading(title)
-            fields(sorted(Metadata.from_json(sealed).values().items()))
+            values = sorted(Metadata.from_json(sealed).values().items())
+            fields([(name, value) for name, value in values if (title, name) != ("result", DATA_REPORT)])
+    print_data_report(data_report(document))
     if len(document.lineage) > 1:
         heading("lineage")
         print_lineage(document.lineage, document.address)
+
+
+def print_data_report(lines: Sequence[str]) -> None:
+    """Print the reader's lines `topic: text`, if there are any."""
+    if lines:
+        heading("how the data were read")
+        parts = (line.partition(": ") for line in lines)
+        fields([(topic, style(text, fg="yellow") if topic == "warning" else text) for topic, _, text in parts])
 
 
 def print_lineage(relatives: Sequence[Relative], address: str) -> None:

@@ -12,8 +12,9 @@ import click
 
 from polyshare.api import Status
 from polyshare.cli import INTERRUPTED
+from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, following, label, style, when, with_json
-from polyshare.errors import printable
+from polyshare.errors import Invalid, printable
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -67,6 +68,11 @@ def translate(
         if wait:
             out.note(f"translation {registered.id}")
             return follow_asset(out, client, registered.id)
+        if example is not None:  # only the job can tell whether the example fits the model
+            out.note(f"translation {registered.id}: waiting until the example is checked")
+            *_, last = client.follow(registered.id)
+            if last.state == "failed":
+                raise Invalid(f"translation {registered.id} failed: {last.reason}")
 
     def print_text() -> None:
         fields([("translation", registered.id), ("contract", registered.address)])
@@ -83,6 +89,12 @@ def follow_asset(out: Output, client: Client, ref: str) -> int:
     except KeyboardInterrupt:
         echo(f"it continues without you: polyshare status {ref} --follow", err=True)
         return INTERRUPTED
+    if last.state == "trained" and not last.erased and not out.as_json:
+        from polyshare.verify.document import data_report
+
+        if report := data_report(client.document(last.id)):
+            print_data_report(report)
+            echo()
     out.answer(last, lambda: _print_outcome(last))
     return _code(last)
 

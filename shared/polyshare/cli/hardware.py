@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_attest
+from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register import duration, pairs, size
 from polyshare.errors import Invalid
@@ -77,12 +78,32 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
     "inputs",
     multiple=True,
     metavar="[NAME=]FILE",
-    help="Values of one or all inputs: .npy, .npz, .json or .csv.",
+    help="Values of one or all inputs: a table, arrays (.npy, .npz, .json), an image, or a folder of these.",
 )
-@click.option("--output", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.npz", help="Save the outputs.")
+@click.option(
+    "--param",
+    "parameters",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="How to read a table, such as dates=dmy or sheet=May.",
+)
+@click.option(
+    "--output",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="Save the outputs as a table (.csv) or as arrays (.npz).",
+)
 @with_json
 @_on_hardware
-def run(out: Output, model: str, inputs: tuple[str, ...], output: Path | None, target: Target, limits: Limits) -> None:
+def run(
+    out: Output,
+    model: str,
+    inputs: tuple[str, ...],
+    parameters: tuple[str, ...],
+    output: Path | None,
+    target: Target,
+    limits: Limits,
+) -> None:
     """Run an ONNX model on this machine's hardware, and show where each node ran.
 
     MODEL is a .onnx file or an asset, which is fetched and verified first. The model runs in a sandbox. A node that the
@@ -94,9 +115,16 @@ def run(out: Output, model: str, inputs: tuple[str, ...], output: Path | None, t
     files = [_input_file(text) for text in inputs]
     if output is not None and output.exists():
         raise Invalid(f"{output} exists: name another file for --output, or remove it")
+    if output is not None and not output.absolute().parent.is_dir():
+        raise Invalid(f"there is no folder {output.parent} for --output")
+    if output is not None and output.suffix.lower() in (".tsv", ".xlsx", ".parquet", ".json", ".jsonl"):
+        out.note(f"{output} gets arrays in the format .npz: name a .csv file for a table")
+    stated = {name.strip(): value for name, _, value in (text.partition("=") for text in parameters)}
     with _onnx(out, model) as path, out.steps() as report:
         cache = Layout.find().environments
-        ran = run_model(path, files, target, cache=cache, output=output, limits=limits, progress=report)
+        ran = run_model(
+            path, files, target, cache=cache, output=output, parameters=stated, limits=limits, progress=report
+        )
     hardware = target.hardware()
 
     def print_text() -> None:
@@ -189,8 +217,8 @@ def _input_file(text: str) -> InputFile:
 
     name, equals, rest = text.partition("=")
     name, path = (name, Path(rest)) if equals and not Path(text).exists() else ("", Path(text))
-    if not path.is_file():
-        raise click.BadParameter(f"{path} is not a file", param_hint="--input")
+    if not path.is_file() and not path.is_dir():
+        raise click.BadParameter(f"{path} is not a file or a folder", param_hint="--input")
     return InputFile(name, path)
 
 
@@ -215,6 +243,7 @@ def _print(ran: RunResult, target: Target, hardware: dict[str, str]) -> None:
         for o in ran.outputs
     ]
     table(["OUTPUT", "TYPE", "VALUES"], rows)
+    print_data_report(ran.notices)
 
 
 def _print_conformance(found: Conformance) -> None:

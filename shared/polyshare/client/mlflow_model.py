@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-import runpy
+import warnings
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import numpy as np
 import onnxruntime
 import pandas as pd
 
+from polyshare.data.files import records
+from polyshare.data.inputs import Reader, first_nan
+from polyshare.data.report import Report, Unreadable
 from polyshare.errors import Invalid
 from polyshare.translation import certificate
 
@@ -27,7 +30,7 @@ class OnnxModel:
         self._session = onnxruntime.InferenceSession(path, providers=providers)
         self._inputs = self._session.get_inputs()
         beside = Path(path).with_name("certificate.json")
-        self._encoding = certificate.decode(beside.read_bytes()).inputs.encoding if beside.is_file() else []
+        self._rules = certificate.decode(beside.read_bytes()).rules() if beside.is_file() else {}
 
     def predict(self, data: Any, params: Mapping[str, Any] | None = None) -> Any:
         """The outputs by name, as a table if `data` is one. `data` can also be an array, or arrays by input."""
@@ -42,8 +45,8 @@ class OnnxModel:
 
     def _feed(self, data: Any) -> dict[str, Any]:
         only = self._inputs[0].name if len(self._inputs) == 1 else None
-        if self._encoding and isinstance(data, pd.DataFrame):
-            data = {only: _encode(self._encoding, data)}
+        if self._rules.get("encoding") and isinstance(data, pd.DataFrame):
+            data = self._encode(data)
         elif only and (isinstance(data, np.ndarray) or only not in data):
             data = {only: data}
         missing = [one.name for one in self._inputs if one.name not in data]
@@ -51,17 +54,24 @@ class OnnxModel:
             raise Invalid(f"the data have no {', '.join(missing[:5])}: the model has {len(self._inputs)} inputs")
         return {one.name: _convert(data[one.name], one) for one in self._inputs}
 
+    def _encode(self, frame: pd.DataFrame) -> dict[str, Any]:
+        """As `polyshare run` reads a table; its notices become warnings."""
+        inputs = [{"name": one.name, "dtype": "float64", "shape": one.shape} for one in self._inputs]
+        report = Report()
+        try:
+            table = records.of_frame("the table", frame, report)
+            table = replace(table, has_header=list(frame.columns) != list(range(frame.shape[1])))
+            values = Reader.of({**self._rules, "inputs": inputs}, report).of_table(table)
+        except Unreadable as error:
+            raise Invalid(str(error)) from error
+        if self._rules["refuses_nan"] and (row := first_nan(values.arrays.values())) is not None:
+            raise Invalid(f"{values.gap(row, table.file)} has no value, and this model needs one")
+        for line in report.text():
+            warnings.warn(line, stacklevel=4)
+        return values.arrays
+
 
 _load_pyfunc = OnnxModel  # MLflow calls it with the path
-
-
-def _encode(encoding: list[certificate.Feature], table: pd.DataFrame) -> Any:
-    """As in training: the program is that of the environments."""
-    from polyshare.sandbox.environment import environment_folder
-
-    program = runpy.run_path(str(environment_folder("gate") / "encoding.py"))
-    columns = {str(name): [str(cell) for cell in table[name]] for name in table}
-    return program["apply"](msgspec.to_builtins(encoding), columns)
 
 
 def _convert(values: Any, wanted: Any) -> Any:

@@ -31,6 +31,7 @@ SCHEMA = 1
 FEWEST_LEAVES = 16  # padding hides the number of fields
 MOST_FIELDS = 256
 LONGEST_VALUE = 16_384  # bytes of RFC 8785
+DATA_REPORT = "data_report"  # the field of a training's result that says how its data were read
 MAX_NUMBER = 2**53  # exclusive; JSON parsers round larger integers
 
 

@@ -144,8 +144,7 @@ def _signature(known: certificate.Certificate) -> dict[str, Any]:
             for one in known.outputs
         ],
         "sizes": known.inputs.sizes,
-        "target": known.inputs.target,
-        "encoding": known.inputs.encoding,
+        **known.rules(),
         "rows": known.inputs.rows,
         "classes": [],
     }

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import shutil
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -33,7 +33,7 @@ class NotRun(PolyshareError):
 
 @dataclass(frozen=True, slots=True)
 class InputFile:
-    """A file with values for one input by name, or with name "" for several inputs."""
+    """A file or folder with values for one input by name, or with name "" for several inputs."""
 
     name: str
     path: Path
@@ -74,6 +74,7 @@ class RunResult(Report, frozen=True):
     nodes: list[Node]
     milliseconds: dict[str, float]  # by provider
     outputs: list[OutputPreview]
+    notices: list[str] = []  # about how the inputs were read
 
 
 def run(
@@ -83,31 +84,40 @@ def run(
     *,
     cache: Path,
     output: Path | None = None,
+    parameters: Mapping[str, str] = {},
     limits: Limits = LIMITS,
     progress: Callable[[str], None] = ignore_log,
 ) -> RunResult:
-    """Run `model` and save its outputs to `output` (.npz), if given. Raises NotRun."""
+    """Run `model` and save its outputs to `output` (.csv or .npz), if given. Raises NotRun.
+
+    `parameters` say how to read the inputs (docs/data.md).
+    """
     prepared = environment.prepare(environment.resolve(target.provider.environment), cache, progress)
     with Workbench(prepared, limits, target) as bench:
         files = [
             {"name": one.name, "file": one.path.name, "path": bench.add(one.path, f"{number}{one.path.suffix}")}
             for number, one in enumerate(inputs)
         ]
-        options = {**program_options(target), "inputs": files, "encoding": _encoding(model)}
+        saved = "" if output is None else "outputs.csv" if output.suffix.lower() == ".csv" else "outputs.npz"
+        options = {"inputs": files, "rules": _rules(model), "parameters": dict(parameters), "output": saved}
         progress(f"running on {target.provider.execution}")
-        out = bench.run("run.py", onnx=bench.add(model, "model.onnx"), options=bench.write("options.json", options))
+        out = bench.run(
+            "run.py",
+            onnx=bench.add(model, "model.onnx"),
+            options=bench.write("options.json", program_options(target) | options),
+        )
         ran = bench.read(out / "ran.json", RunResult)
         if output is not None:
-            shutil.move(bench.collect(out, ["outputs.npz"]) / "outputs.npz", output)
+            shutil.move(bench.collect(out, [saved]) / saved, output)
     return ran
 
 
-def _encoding(model: Path) -> list[certificate.Feature]:
-    """How the model's tables become numbers, if its certificate is beside it."""
+def _rules(model: Path) -> dict[str, Any]:
+    """How files become the model's inputs, if its certificate is beside it."""
     path = model.with_name("certificate.json")
     if not path.is_file():
-        return []
-    return untrusted_files.decode(path, MAX_JSON, certificate.Certificate).inputs.encoding
+        return {}
+    return untrusted_files.decode(path, MAX_JSON, certificate.Certificate).rules()
 
 
 def plain(text: str) -> str:

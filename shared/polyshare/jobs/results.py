@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from polyshare.domain.metadata import Scalar, check_fields
+from polyshare.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
 from polyshare.domain.metrics import as_field, flatten
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
@@ -19,10 +19,15 @@ _MAX_BYTES = 1024 * 1024
 
 
 def metadata(layout: Layout) -> dict[str, Any]:
-    """The model's metadata: the numbers in metrics.json, and the framework."""
+    """The model's metadata: the numbers in metrics.json, how the data were read, and the framework."""
     from polyshare.translation import isolated_find
 
     fields = _metrics(layout)
+    if report := outputs.read_small(layout.output, "data-report.txt", _MAX_BYTES):
+        lines = [printable(line)[:1000] for line in report.decode(errors="replace").splitlines()[:200]]
+        while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
+            lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = ["notice: the log has more lines"]
+        fields[DATA_REPORT] = "\n".join(lines)
     with suppress(Invalid):  # a translation reports an invalid signature
         signature = _object(layout.model, "signature.json")
         for name in ("framework", "framework_version"):

@@ -28,7 +28,7 @@ from polyshare.sandbox import bubblewrap, container, registry, scratch
 from polyshare.sandbox.installer import LOCK, WHEELS, install, make_readable
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
 
-SHARED = "programs.txt"  # programs of other folders, one pattern per line, such as trainer/*.py
+SHARED = "programs.txt"  # programs of other folders, one pattern per line, such as trainer/*.py or polyshare.data
 SOURCES = "sources"  # the cache's folder of locks and programs
 _NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?")
 _IMAGE = re.compile(  # the grammar of distribution/reference, with host and name in lower case
@@ -91,9 +91,14 @@ def programs(folder: Path) -> dict[str, Path]:
 
     Raises ValueError if two files have the same name, or a line of programs.txt matches no file.
     """
-    found = {path.name: path for path in folder.glob("*.py")}
+    own = (*folder.glob("*.py"), *folder.glob("polyshare/**/*.py"))
+    found = {path.relative_to(folder).as_posix(): path for path in own}
     shared = folder / SHARED
     for pattern in shared.read_text("utf-8").split() if shared.is_file() else ():
+        if pattern.startswith("polyshare."):  # a package of the library keeps its folders
+            package = Path(str(importlib.resources.files(pattern)))
+            found |= {path.relative_to(package.parents[1]).as_posix(): path for path in package.rglob("*.py")}
+            continue
         matches = sorted(folder.parent.glob(pattern))
         if not matches:
             raise ValueError(f"{shared}: {pattern} matches no file")
@@ -113,6 +118,7 @@ def folder_digest(folder: Path) -> bytes:
 def copy_files(name: str, target: Path) -> None:
     """Write the lock and the programs of `uv:<name>`, exactly the files that its digest covers, to a folder."""
     for file, data in _files(environment_folder(name)):
+        (target / file).parent.mkdir(parents=True, exist_ok=True)
         (target / file).write_bytes(data)
     make_readable(target)
 

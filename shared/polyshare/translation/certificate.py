@@ -83,12 +83,22 @@ class Input(msgspec.Struct, frozen=True):
 
 
 class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A number in the model's input, made from a cell of a table (shared/environments/gate/encoding.py)."""
+    """A number in the model's input, made from a cell of a table (polyshare.data.encoding)."""
 
     column: str
     missing: float | None = None  # for an empty cell
     equals: str | None = None  # 1 if the cell has this text, else 0
-    part: Literal["days", "month", "weekday"] | None = None  # of an ISO 8601 date
+    part: Literal["days", "month", "weekday"] | None = None  # of a date
+    order: Literal["dmy", "mdy", "ymd"] | None = None  # of the dates in the training data
+    unit: str | None = None  # beside the numbers in the training data
+
+
+class Reading(msgspec.Struct, frozen=True):
+    """How the table that a model was trained on was read."""
+
+    columns: list[str] = []  # all of them, in order
+    parameters: dict[str, str] = {}  # of the reader, as the user stated them
+    decimal: Literal[".", ","] | None = None
 
 
 class Searched(msgspec.Struct, frozen=True):
@@ -126,6 +136,8 @@ class Inputs(msgspec.Struct, frozen=True):
     target: str | int | None = None  # the test data's column of labels
     rows: int | None = None  # random rows, if not the gate's default
     searched: Searched | None = None
+    reading: Reading | None = None
+    example: bool = False  # whether the user chose the registered data, instead of the model's own dataset
 
 
 class Certificate(msgspec.Struct, frozen=True):
@@ -145,6 +157,22 @@ class Certificate(msgspec.Struct, frozen=True):
     limits: list[str]
     first_disagreement: Disagreement | None = None  # if it could be located
     schema: Literal["polyshare/agreement/3"] = "polyshare/agreement/3"
+    classes: list[str | int | float] = []  # in the order of the model's scores
+
+    def rules(self) -> dict[str, Any]:
+        """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
+        nan = self.inputs.answered.get("nan")
+        labels = next((one.classes for one in self.outputs if one.classes), [])  # format 2 has only these
+        found = {
+            "encoding": self.inputs.encoding,
+            "target": self.inputs.target,
+            "reading": self.inputs.reading,
+            "example": self.inputs.example,
+            "ranges": {one.name: one.hints.get("range") for one in self.inputs.signature},
+            "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
+            "classes": self.classes or labels,
+        }
+        return dict(msgspec.to_builtins(found))
 
     def _repr_html_(self) -> str:
         measures = [

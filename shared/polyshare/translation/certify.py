@@ -37,6 +37,13 @@ class Converted(msgspec.Struct, frozen=True):
     limits: list[str] = []  # sentences for the certificate about this model
     stages: bool = False  # whether predict.py can return intermediate values
     native: dict[str, Any] = {}  # passed from translate.py to predict.py
+    features: list[str] = []  # the names of the columns that the model was fitted on, if it keeps them
+
+    def encoding(self, described: translators.Signature) -> list[certificate.Feature]:
+        """The stated encoding, else one that finds the numbers of the only input by their names."""
+        shapes = [one.get("shape", [])[1:] if one.get("dtype") != "string" else [] for one in self.inputs]
+        named = self.features if shapes == [[len(self.features)]] else []
+        return described.encoding or [certificate.Feature(name) for name in named]
 
 
 class Facts(msgspec.Struct, frozen=True):
@@ -116,10 +123,12 @@ def certificate_of(
             native_refusals=measured.native_refusals,
             onnx_failures=measured.onnx_failures,
             sizes=converted.sizes,
-            encoding=results.native.signature.encoding,
+            encoding=converted.encoding(results.native.signature),
             target=results.native.signature.target,
             rows=options.rows,
             searched=results.searched,
+            reading=results.native.signature.reading,
+            example=options.example,
         ),
         tolerances=dict(options.tolerances),
         most_affected=options.most_affected,
@@ -129,6 +138,7 @@ def certificate_of(
         reasons=reasons,
         limits=[*_limits(facts, measured), *(one[:1000] for one in converted.limits[:20])],
         first_disagreement=results.first,
+        classes=converted.classes,
     )
 
 

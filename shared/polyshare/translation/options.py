@@ -20,6 +20,7 @@ class Options:
     rows: int | None = None  # random rows; default 1,024
     tolerances: Mapping[str, Tolerance] = field(default_factory=lambda: agreement.TOLERANCES)
     most_affected: float = agreement.MAX_AFFECTED
+    example: bool = False  # the user chose the data: the translation fails if they can't be read
 
     def __post_init__(self) -> None:
         if self.opset is not None and not 7 <= self.opset <= 26:
@@ -36,9 +37,10 @@ class Options:
         """Read a job document's options; raises Invalid on unknown names and wrong types."""
         kinds = {"opset": int, "dtype": str, "rows": int, "most_affected": (int, float), "tolerances": dict}
         known = {name: value for name, value in document.items() if value is not None}
+        example = known.pop("example", False) is True
         for name, value in known.items():
             if name not in kinds or isinstance(value, bool) or not isinstance(value, kinds[name]):  # type: ignore[arg-type]
                 raise Invalid(f"invalid translation option {name[:50]}={str(value)[:50]}; there are {', '.join(kinds)}")
         if "tolerances" in known:
             known["tolerances"] = agreement.tightened(known["tolerances"])
-        return cls(**known)
+        return cls(**known, example=example)

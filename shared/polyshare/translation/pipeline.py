@@ -128,6 +128,7 @@ def _convert(runs: Runs, options: Options, dtype: str | None, attempt: str) -> t
         "opset": options.opset or runs.native.translator.opset,
         "dtype": dtype,
         "rows": options.rows,
+        "example": options.example,
         "stated": runs.native.signature.stated,
         "tolerances": msgspec.to_builtins(dict(options.tolerances)),
     }
@@ -139,12 +140,15 @@ def _pass(
     runs: Runs, gate: Session, options: Path, candidate: Path, converted: certify.Converted, reason: str, attempt: str
 ) -> _Gated:
     described = runs.native.signature
-    document = {**msgspec.to_builtins(converted), "target": described.target, "encoding": described.encoding}
+    document = {**msgspec.to_builtins(converted), "target": described.target, "reading": described.reading}
+    document["encoding"] = converted.encoding(described)
     signature = runs.write(f"signature-{attempt}.json", document)
     files = {"candidate.onnx": candidate, "signature.json": signature, "options.json": options}
     request = runs.write(f"gate-{attempt}.json", {"do": "gate"})
     answer = gate.ask({**files, "json": request}, ["json"], optional=["model.onnx", "inputs.npz"])
     result = _decode(answer["json"], _Passed)
+    if result.unreadable:
+        raise Stopped(f"the example can't be used: {result.unreadable}")
     if result.facts is None or "model.onnx" not in answer or "inputs.npz" not in answer:
         raise TranslationFailed(f"the gate refused the model: {result.refused}")
     return _Gated(gate, converted, reason, signature, answer["model.onnx"], answer["inputs.npz"], result.facts)
@@ -195,6 +199,7 @@ def _first_disagreement(runs: Runs, gated: _Gated, outside: Path) -> certificate
 class _Passed(msgspec.Struct, frozen=True):
     facts: certify.Facts | None = None
     refused: str = ""
+    unreadable: str = ""
 
 
 class _Measures(msgspec.Struct, frozen=True):

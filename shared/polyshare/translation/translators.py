@@ -17,12 +17,12 @@ from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
 from polyshare.translation import mlmodel
-from polyshare.translation.certificate import Feature
+from polyshare.translation.certificate import Feature, Reading
 from polyshare.translation.recognition import boosting, content, jax, onnx, sklearn, tensorflow, torch
 
 GATE = "uv:gate"  # the environment of the gate
 
-_MAX_SIGNATURE = 1024 * 1024
+_MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
 
 
 class Input(msgspec.Struct, frozen=True):
@@ -40,6 +40,7 @@ class Signature(msgspec.Struct, frozen=True):
     model: str = ""  # file or folder of the model, relative to the folder
     target: str | int | None = None  # the column of test data that is not an input
     encoding: list[Feature] = []  # of the table that the model was trained on
+    reading: Reading | None = None
     inputs: list[Input] = []
     stated: dict[str, Any] = {}  # the whole document, for the translator
     source: str = "signature.json"  # or MLmodel

@@ -11,7 +11,7 @@ from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProo
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Contents, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest
-from polyshare.domain.metadata import Metadata
+from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 from polyshare.verify.signature import FIELD, signing_key, statement, training_root
@@ -115,7 +115,14 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     if document.request is not None and document.result is None:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
-    return found | {name.replace("_", " "): value for name, value in sorted(sealed.items()) if name != FIELD}
+    hidden = (FIELD, DATA_REPORT) if document.result else (FIELD,)
+    return found | {name.replace("_", " "): value for name, value in sorted(sealed.items()) if name not in hidden}
+
+
+def data_report(document: AssetDocument) -> list[str]:
+    """How a training read its data, in lines `topic: text`."""
+    sealed = Metadata.from_json(document.result.metadata).values() if document.result else {}
+    return str(sealed.get(DATA_REPORT, "")).splitlines()
 
 
 def _entry(file: FileDocument) -> Entry:

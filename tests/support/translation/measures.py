@@ -23,7 +23,7 @@ def main() -> None:
         scores_without_a_label_have_classes, integers_must_be_equal, axes_of_size_1_may_differ_and_no_others,
         output_without_batch_dimension_is_compared_as_a_whole, inputs_are_reproducible, inputs_respect_the_signature,
         fixed_batch_size_is_kept, free_dimensions_have_several_sizes, search_respects_the_signature,
-        tables_become_numbers, invalid_ranges_are_refused,
+        invalid_ranges_are_refused,
     ):  # fmt: skip
         check()
 
@@ -133,30 +133,6 @@ def search_respects_the_signature() -> None:
     origins = [origin for one in made.plan for origin in one["origins"]]
     assert (origins.count("searched"), origins.count("random")) == (192, 64)
     assert not searched(signature, [], 7, 0).plan
-
-
-def tables_become_numbers() -> None:
-    import encoding
-
-    columns = {
-        "mass": ["3", "NA", "5.5", "4"],
-        "island": ["Dream", "Biscoe", "", "Dream"],
-        "day": ["2024-02-01", "", "2024-02-04T10:00", "1970-01-02"],
-        "name": ["a", "b", "c", "d"] * 20,
-    }
-    found, left_out = encoding.choose({**columns, "name": [f"bird {i}" for i in range(80)]}, fill=True)
-    assert left_out == ["name"]
-    assert found[:3] == [
-        {"column": "mass", "missing": 4.0},
-        {"column": "island", "equals": "Biscoe"},
-        {"column": "island", "equals": "Dream"},
-    ]
-    rows = encoding.apply(found, columns)
-    assert rows.tolist()[:2] == [[3, 0, 1, 19754, 2, 3], [4, 1, 0, 0, 0, 0]]
-    assert rows.tolist()[2:] == [[5.5, 0, 0, 19757, 2, 6], [4, 0, 1, 1, 1, 4]]
-    assert np.isnan(encoding.apply(encoding.choose({"mass": ["1", ""]}, fill=False)[0], columns)[1, 0])
-    assert "has no column 'mass'" in _refusal(lambda: encoding.apply(found, {}))
-    assert "'mass' has text among" in _refusal(lambda: encoding.apply(found, {**columns, "mass": ["heavy"]}))
 
 
 def invalid_ranges_are_refused() -> None:
