@@ -21,7 +21,7 @@ from polyshare.operations.mlaas import at_address
 from polyshare.operations.models import register_dataset, register_model
 from polyshare.operations.reserve import looks_like_an_id
 from polyshare.operations.status import status as status_of
-from polyshare.verify.document import facts, files_of
+from polyshare.verify.document import data_report, facts, files_of
 from polyshare.web import pages
 from polyshare.web.function import Answer, Call, Function, Route, caller_of
 from polyshare.web.pages import Page, Redirect, oidc, trial, views
@@ -81,6 +81,7 @@ def asset(call: Call) -> Answer:
                 "document": document,
                 "signer": views.signer(document),
                 "facts": facts(document),
+                "data_report": data_report(document),
                 "files": files_of(document)[:100],
                 "preview": preview,
                 "agreement": views.agreement(call.ports, call.caller, document),

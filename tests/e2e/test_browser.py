@@ -13,6 +13,7 @@ import pytest
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from tests.support.machine import Machine
+from tests.support.parcels import from_german_excel, parcels, text
 from tests.support.paths import ROOT
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
@@ -173,3 +174,29 @@ def test_failed_training_shows_why(machine: Machine, page: Page) -> None:
     machine.polyshare("model", "add", "--dataset", "local/few", *own, "--name", "broken", "--follow", expect=1)
     open_asset(machine, page, "local/broken")
     expect(page.get_by_role("main")).to_contain_text("the coffee is cold")
+
+
+def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, page: Page) -> None:
+    rows = parcels()
+    (machine.home / "parcels.csv").write_bytes(from_german_excel(rows))
+    machine.polyshare("dataset", "add", "parcels.csv", "--name", "parcels")
+    open_asset(machine, page, "local/parcels")
+    expect(page.get_by_role("columnheader", name="weight")).to_be_visible()
+    machine.polyshare(
+        "model", "add", "--dataset", "local/parcels", "--image", "uv:sklearn", "--name", "late", "--follow"
+    )
+    machine.polyshare("translate", "local/late", "--wait")
+    open_asset(machine, page, "local/late")
+    expect(page.get_by_role("definition").filter(has_text="classification with 2 classes")).to_be_visible()
+    check_accessible(page)
+    page.get_by_role("link", name="Try it in this browser").click()
+    for name, value in zip(("town", "shipped", "weight", "price"), rows[0], strict=False):
+        expect(page.get_by_label(name, exact=True)).to_have_value(str(value))
+    page.get_by_label("price").fill("")
+    page.get_by_role("button", name="Run").click()
+    (machine.home / "row.csv").write_text(text([[*rows[0][:3], "", ""]]))
+    probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
+    expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
+    page.get_by_label("price").press_sequentially("1e")
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("status")).to_have_text("price is not a number.")

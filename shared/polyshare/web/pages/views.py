@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import io
 import math
 from collections.abc import Mapping, Sequence
@@ -21,12 +20,13 @@ from polyshare.operations.fetch_asset import read_file
 from polyshare.verify.document import files_of, signed_by
 from polyshare.verify.signature import fingerprint
 from polyshare.web.pages.card import card_html
+from polyshare.web.pages.tables import Excerpt, excerpt
 
 IMAGES = {"png": "image/png", "jpg": "image/jpeg", "jpeg": "image/jpeg", "gif": "image/gif", "webp": "image/webp"}
 SOUNDS = {"wav": "audio/wav", "mp3": "audio/mpeg", "ogg": "audio/ogg", "flac": "audio/flac"}
 LARGEST_SHOWN = 5 * 1024 * 1024  # bytes of an image or a sound
-_TABLE, _LOG, _LIST = 64 * 1024, 2 * 1024 * 1024, 1024 * 1024  # bytes that are read
-_ROWS, _COLUMNS, _CELL, _MEDIA = 8, 20, 60, 8
+_LOG, _LIST = 2 * 1024 * 1024, 1024 * 1024  # bytes that are read
+_MEDIA = 8
 _WIDTH, _HEIGHT = 600, 160
 
 
@@ -35,7 +35,7 @@ class Preview:
     """The beginning of an asset's files."""
 
     card: str  # HTML of README.md
-    table: tuple[str, Sequence[Sequence[str]]] | None  # path and rows
+    table: Excerpt | None
     images: Sequence[str]  # paths
     sounds: Sequence[str]
 
@@ -52,30 +52,15 @@ class Curve:
 
 
 def preview(ports: Ports, caller: Caller, document: AssetDocument) -> Preview:
-    listed = _sizes(ports, caller, document)
+    listed = sizes(ports, caller, document)
     card = card_html(ports, caller, document.id, listed)
-    rows = _table(ports, caller, document, listed, _COLUMNS)
+    rows = excerpt(ports, caller, document, listed)
     small = [path for path, size in listed.items() if size <= LARGEST_SHOWN]
     images, sounds = ([path for path in small if _ending(path) in kinds][:_MEDIA] for kinds in (IMAGES, SOUNDS))
     return Preview(card, rows, images, sounds)
 
 
-def table(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[Sequence[str]]:
-    """The first rows of the first table; none if there is no table."""
-    found = _table(ports, caller, document, _sizes(ports, caller, document), None)
-    return () if found is None else found[1]
-
-
-def _table(
-    ports: Ports, caller: Caller, document: AssetDocument, listed: Mapping[str, int], columns: int | None
-) -> tuple[str, Sequence[Sequence[str]]] | None:
-    path = next((path for path in listed if path.lower().endswith((".csv", ".tsv"))), None)
-    if path is None:
-        return None
-    return path, _rows(read_file(ports, caller, document.id, path, limit=_TABLE), path, columns)
-
-
-def _sizes(ports: Ports, caller: Caller, document: AssetDocument) -> dict[str, int]:
+def sizes(ports: Ports, caller: Caller, document: AssetDocument) -> dict[str, int]:
     """The files of an asset and their sizes; none if their list is too long to read for a page."""
     listed = {file.path: file.size for file in files_of(document)}
     if listed.get(LIST, 0) > _LIST:
@@ -159,16 +144,6 @@ def _points(values: Sequence[float]) -> str:
         for index in range(0, len(values), every)
         if math.isfinite(values[index])
     )
-
-
-def _rows(data: bytes, path: str, columns: int | None) -> list[list[str]]:
-    text = data.decode("utf-8-sig", "replace")
-    lines = text.splitlines()[: _ROWS + 1] if len(data) < _TABLE else text.splitlines()[:-1][: _ROWS + 1]
-    try:
-        reader = csv.reader(io.StringIO("\n".join(lines)), delimiter="\t" if path.lower().endswith(".tsv") else ",")
-        return [[cell[:_CELL] for cell in row[:columns]] for row in reader]
-    except csv.Error:
-        return []
 
 
 def _ending(path: str) -> str:

@@ -2,7 +2,7 @@
 import * as ort from "./onnxruntime.mjs";
 
 const root = document.getElementById("trial");
-const { columns, rows, encoding } = JSON.parse(root.dataset.trial);
+const { encoding, rows, classes, refuses_nan: refusesNaN } = JSON.parse(root.dataset.trial);
 const say = (text) => { root.querySelector("[role=status]").textContent = text; };
 
 const make = (tag, properties = {}, ...children) => {
@@ -29,30 +29,39 @@ const tensor = (type, values, shape) => {
   return new ort.Tensor(type, ARRAYS[type].from(values, one), shape);
 };
 
-// As shared/environments/gate/encoding.py: a number for each feature, from the cells of a row.
-const MISSING = ["", "NA", "N/A", "NaN", "nan", "null", "NULL", "None"];
-const encode = (cells) => {
-  if (!encoding.length) return cells.map((cell) => (MISSING.includes(cell) ? NaN : Number(cell)));
-  const byName = Object.fromEntries(columns.map((name, index) => [name, cells[index]]));
-  return encoding.map(({ column, missing = null, equals = null, part = null }) => {
-    const cell = byName[column];
-    if (equals !== null) return cell === equals ? 1 : 0;
-    if (MISSING.includes(cell)) return missing ?? NaN;
-    if (!part) return Number(cell);
-    const day = new Date(`${cell.slice(0, 10)}T00:00:00Z`);
-    return { days: day / 864e5, month: day.getUTCMonth() + 1, weekday: (day.getUTCDay() + 6) % 7 }[part];
-  });
+// The field of a column: a list of categories, a date or a number. The browser checks what is typed, so no text is parsed here.
+const field = (column, features) => {
+  const [{ at, equals, part, unit }] = features;
+  const label = (input) => make("label", {}, unit ? `${column} (${unit === "%" ? "1 is 100%" : unit})` : column, input);
+  if (equals !== undefined) {
+    const list = make("select", { ariaLabel: column }, new Option("(another)"), ...features.map((one) => new Option(one.equals)));
+    const fill = (row) => { list.selectedIndex = features.findIndex((one) => row[one.at]) + 1; };
+    return { element: label(list), fill, value: (one) => Number(one === features[list.selectedIndex - 1]) };
+  }
+  const input = make("input", { ariaLabel: column, type: part ? "date" : "number", step: "any" });
+  if (features[0].missing !== undefined) input.placeholder = `median: ${Number(features[0].missing.toPrecision(6))}`;
+  const value = (one) => {
+    if (input.validity.badInput) throw new Error(`${column} is not a ${input.type}.`);
+    if (!input.value && one.missing === undefined && (refusesNaN || part)) throw new Error(`${column} needs a value.`);
+    if (!input.value) return one.missing ?? NaN;
+    const day = input.valueAsDate;
+    return part ? { days: day / 864e5, month: day.getUTCMonth() + 1, weekday: (day.getUTCDay() + 6) % 7 }[one.part] : input.valueAsNumber;
+  };
+  return { element: label(input), fill: (row) => { input.valueAsNumber = (row[at] ?? NaN) * (part ? 864e5 : 1); }, value };
 };
 
 // Each of these returns an element, and a function for the values.
 const fromRow = () => {
   let next = 0;
-  const inputs = columns.map((name) => make("input", { ariaLabel: name }));
-  const fill = () => { for (const [index, cell] of rows[next++ % rows.length].entries()) inputs[index].value = cell; };
-  const fields = columns.map((name, index) => make("label", {}, name, inputs[index]));
-  fill();
-  const another = make("button", { type: "button", textContent: "Another row", onclick: () => { fill(); run(); } });
-  return [make("div", {}, make("div", { className: "cells" }, ...fields), another), () => encode(inputs.map((input) => input.value.trim()))];
+  const features = encoding.map((one, at) => ({ ...one, at }));
+  const fields = new Map([...Map.groupBy(features, (one) => one.column)].map(([column, own]) => [column, field(column, own)]));
+  const element = make("div", {}, make("div", { className: "cells" }, ...[...fields.values()].map((one) => one.element)));
+  if (rows.length) {
+    const fill = () => { const row = rows[next++ % rows.length]; fields.forEach((one) => one.fill(row)); };
+    fill();
+    element.append(make("button", { type: "button", textContent: "Another row", onclick: () => { fill(); run(); } }));
+  }
+  return [element, () => features.map((one) => fields.get(one.column).value(one))];
 };
 
 const fromDrawing = (height, width, highest) => {
@@ -73,7 +82,7 @@ const fromDrawing = (height, width, highest) => {
   let next = 0;
   const example = () => {
     for (const [place, cell] of rows[next++ % rows.length].entries()) {
-      const light = Number(cell) / highest * 255;
+      const light = cell / highest * 255;
       context.fillStyle = `rgb(${light} ${light} ${light})`;
       context.fillRect(place % width * scale, Math.floor(place / width) * scale, scale, scale);
     }
@@ -95,6 +104,7 @@ const fromImage = (height, width, channels, first) => {
   return [make("div", {}, file, " ", range), async () => {
     if (!file.files.length) throw new Error("Choose an image.");
     const canvas = new OffscreenCanvas(width, height), context = canvas.getContext("2d");
+    Object.assign(context, { fillStyle: "#fff", imageSmoothingQuality: "high" }).fillRect(0, 0, width, height);
     context.drawImage(await createImageBitmap(file.files[0]), 0, 0, width, height);
     const pixels = context.getImageData(0, 0, width, height).data, values = [];
     const value = (place, channel) => (channels === 1 ? (pixels[place * 4] + pixels[place * 4 + 1] + pixels[place * 4 + 2]) / 3 : pixels[place * 4 + channel]) / 255 * range.value;
@@ -107,17 +117,22 @@ const fromImage = (height, width, channels, first) => {
 
 const fromText = (type, count) => {
   const area = make("textarea", { rows: 3, cols: 60, value: type === "string" ? "" : Array(count).fill(0).join(", "), ariaLabel: "Values" });
-  return [area, () => (type === "string" && count === 1 ? [area.value] : area.value.split(",").map((value) => value.trim()))];
+  return [area, () => {
+    const values = type === "string" && count === 1 ? [area.value] : area.value.split(",").map((value) => value.trim());
+    const wrong = values.findIndex((value) => type !== "string" && (!value || Number.isNaN(Number(value))));
+    if (wrong >= 0) throw new Error(`Value ${wrong + 1} is not a number.`);
+    return values;
+  }];
 };
 
 // The way to enter an input, and its shape with a batch of one.
 const choose = ({ name, type, shape = [] }, alone) => {
   const free = (size) => typeof size !== "number" || size < 1 || size === 2 ** 32 - 1;
   const known = shape.map((size, index) => (free(size) ? (index && shape.length === 4 ? 224 : 1) : size));
-  const features = encoding.length || columns.length, side = Math.sqrt(columns.length);
-  if (alone && rows.length && shape.length === 2 && (free(shape[1]) || shape[1] === features)) {
-    const highest = Math.max(...rows.flat().map(Number));
-    const isDrawing = !encoding.length && side >= 8 && Number.isInteger(side) && highest > 0;
+  const features = encoding.length, side = Math.sqrt(features);
+  if (alone && features && shape.length === 2 && (free(shape[1]) || shape[1] === features)) {
+    const highest = rows.flat().reduce((one, other) => Math.max(one, other), 0);
+    const isDrawing = encoding.every((one) => one.equals === undefined && !one.part) && side >= 8 && Number.isInteger(side) && highest > 0;
     return [...(isDrawing ? fromDrawing(side, side, highest) : fromRow()), [1, features]];
   }
   if (known.length === 4 && [1, 3].some((channels) => [known[1], known[3]].includes(channels))) {
@@ -134,7 +149,7 @@ const show = (name, { type, data, dims }) => {
   const values = [...data].slice(0, 1000).map((value) => (typeof value === "number" ? value : String(value)));
   const isScore = type.startsWith("float") && values.length > 1 && values.every((value) => value >= 0 && value <= 1.0001);
   if (!isScore) return make("p", {}, make("b", { textContent: `${name}: ` }), values.slice(0, 20).map((value) => (typeof value === "number" ? Number(value.toPrecision(6)) : value)).join(", ") + (data.length > 20 ? ` … (${dims.join(" × ")})` : ""));
-  const best = values.map((value, index) => ({ value, index })).sort((one, other) => other.value - one.value).slice(0, 10);
+  const best = values.map((value, index) => ({ value, index: classes.length === data.length ? classes[index] : index })).sort((one, other) => other.value - one.value).slice(0, 10);
   const line = ({ value, index }) => make("tr", {}, make("th", { scope: "row", textContent: index }), make("td", {}, make("meter", { value, max: 1, ariaLabel: `${index}` })), make("td", { textContent: value.toFixed(3) }));
   return make("table", { className: "scores" }, make("caption", { textContent: name }), make("tbody", {}, ...best.map(line)));
 };
@@ -150,9 +165,13 @@ const run = async () => {
       feeds[name] = tensor(type, found, shape);
     }
     const started = performance.now(), answers = await session.run(feeds);
+    if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
     say(`answered in ${(performance.now() - started).toFixed(1)} ms`);
     document.getElementById("answers").replaceChildren(...session.outputNames.map((name) => show(name, answers[name])));
-  } catch (error) { say(error.message); }
+  } catch (error) {
+    say(error.message);
+    document.getElementById("answers").replaceChildren();
+  }
 };
 
 root.replaceChildren(make("p", { role: "status", className: "quiet", textContent: "Loading the model …" }));

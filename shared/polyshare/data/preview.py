@@ -1,0 +1,85 @@
+"""`python -m polyshare.data.preview FILE`: the first rows of a table for the page, within limits on time and memory.
+
+Standard input has JSON with the file's `name`, whether it is `partial`, and the `rules` of a model or null. The answer
+is the JSON of web.pages.tables.Excerpt.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import resource
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from polyshare.data import encoding, layout
+from polyshare.data.cells import numbers
+from polyshare.data.files import formats, header, sources
+from polyshare.data.inputs import Reader
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable
+from polyshare.data.table import Table, texts
+
+_ROWS, _COLUMNS, _CELL = 8, 20, 60
+_CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
+
+
+def excerpt(path: Path, name: str, partial: bool, rules: dict[str, Any] | None) -> dict[str, Any]:
+    """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
+    report = Report()
+    splits = layout.tables(sources.find(path, name), Report())
+    files = splits.get("train") or splits.get("test")
+    if not files:
+        return {"file": ""}
+    source = min(files, key=layout.rank)
+    if rules is None:
+        table = formats.read(source, Options(), report, most=header.ROWS, partial=partial)
+        shown = list(table.head(_ROWS).columns.items())[:_COLUMNS]
+        columns = [[text.strip()[:_CELL] for text in (name, *texts(cells).to_pylist())] for name, cells in shown]
+        call = "" if report.lines or source.member else _pandas(source, table)
+        return {
+            "file": source.name,
+            "cells": list(zip(*columns, strict=True)),
+            "notices": report.text(3),
+            "pandas": call,
+        }
+    reader = Reader.of({**rules, "inputs": []}, report, own=not rules.get("example"))
+    table = reader.table(source, header.ROWS, partial=partial)
+    if not reader.encoding:
+        target = table.find(reader.target or "") or list(table.columns)[-1]
+        plain = [{"column": name} for name in table.columns if name != target and name not in table.unnamed]
+        reader = replace(reader, encoding=plain, columns=list(table.columns))
+    x = encoding.apply(reader.encoding, reader.named(table), reader.options, report)
+    rows = [[value if math.isfinite(value) else None for value in row] for row in x[:_ROWS].tolist()]
+    return {"file": source.name, "encoding": reader.encoding, "x": rows}
+
+
+def _pandas(source: sources.Source, table: Table) -> str:
+    if table.separator in ("", " "):
+        calls = {".parquet": "read_parquet(URL)", ".xlsx": "read_excel(URL)", ".jsonl": "read_json(URL, lines=True)"}
+        return calls.get(source.suffix, "")
+    separator = "" if table.separator == "," else f", sep={json.dumps(table.separator)}"
+    decimal = ', decimal=","' if numbers.decimal_mark(table) == "," else ""
+    return f"read_csv(URL{separator}{decimal})"
+
+
+def main() -> None:
+    for kind, limit in (
+        (resource.RLIMIT_CPU, _CPU_SECONDS),
+        (resource.RLIMIT_DATA, _MEMORY),
+        (resource.RLIMIT_CORE, 0),
+    ):
+        hard = resource.getrlimit(kind)[1]
+        resource.setrlimit(kind, (limit if hard == resource.RLIM_INFINITY else min(limit, hard), hard))
+    request = json.load(sys.stdin.buffer)
+    try:
+        found = excerpt(Path(sys.argv[1]), **request)
+    except Unreadable as error:
+        found = {"file": request["name"], "notices": [f"warning: {error}"]}
+    print(json.dumps(found))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,39 @@
+"""The page shows the table that a trainer reads."""
+
+import gzip
+
+import pytest
+
+from tests.support.http_world import HttpWorld
+from tests.support.parcels import HEADER, parcels, parquet, text, xlsx, zipped
+from tests.support.world import ALICE
+
+ROWS = parcels()
+FILES = {
+    "title.csv": lambda: ("Parcels\n" + text(ROWS, delimiter=";")).encode("cp1252"),
+    "large.tsv": lambda: text(ROWS * 150, delimiter="\t").encode("utf-16"),
+    "large.csv.gz": lambda: gzip.compress(text(parcels(120_000)).encode(), 1),
+    "a.parquet": lambda: parquet(ROWS),
+    "a.xlsx": lambda: xlsx(Data=[HEADER, *ROWS]),
+    "a.zip": lambda: zipped({"README.txt": "Hello", "test.csv": "a,b\n1,2\n", "train.csv": text(ROWS)}),
+}
+
+
+def page(folder, files):
+    http = HttpWorld(folder)
+    reply = http.call(
+        "page", "GET", f"/assets/{http.world.dataset(files).id}", caller=ALICE, headers={"accept": "text/html"}
+    )
+    assert reply.status == 200
+    return reply.body.decode()
+
+
+@pytest.mark.parametrize("name", FILES)
+def test_first_rows_are_shown(name, tmp_path):
+    html = page(tmp_path, {name: FILES[name]()})
+    assert "".join(f"<th>{one}</th>" for one in HEADER) in html
+    assert all("".join(f"<td>{cell}</td>" for cell in row) in html for row in ROWS[:8])
+
+
+def test_unreadable_table_shows_the_cause(tmp_path):
+    assert "a.csv, line 3 has 3 cells" in page(tmp_path, {"a.csv": b"a,b\n1,2\n1,2,3\n3,4\n"})
