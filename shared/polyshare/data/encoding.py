@@ -29,18 +29,23 @@ Encoding = list[Feature]
 
 
 def apply(
-    encoding: Encoding, table: Table, options: Options, report: Report, known: Mapping[str, numbers.Numbers] = {}
+    encoding: Encoding,
+    table: Table,
+    options: Options,
+    report: Report,
+    known: Mapping[str, numbers.Numbers] = {},
+    room: np.ndarray | None = None,
 ) -> np.ndarray:
     """The rows of X in float64. Raises Unreadable naming a missing column or a cell that doesn't fit.
 
-    `known` has the columns that were read as numbers already.
+    `known` has the columns that were read as numbers already; `room` is an array to use as X.
     """
     check_size(table.file, len(table) * len(encoding), 1)
     places: dict[str, list[int]] = {}
     for at, one in enumerate(encoding):
         places.setdefault(one["column"], []).append(at)
     names = match(table, list(places))
-    x = np.empty((len(table), len(encoding)), order="F")
+    x = np.empty((len(table), len(encoding)), order="F") if room is None else room
     for name, positions in zip(names, places.values(), strict=True):
         features = [encoding[at] for at in positions]
         if "equals" in features[0]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -44,13 +43,14 @@ def looks_like(text: str) -> bool:
     return len(text) < 64 and _LOOKS_LIKE.fullmatch(text) is not None
 
 
-def read(table: Table, name: str, options: Options) -> Numbers:
+def read(table: Table, name: str, options: Options, room: np.ndarray | None = None) -> Numbers:
+    """A column's numbers. They may be written to `room`, which saves a copy."""
     cells = table.columns[name]
     found = None
     if cells.type != pa.string():
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
     elif _point_is_decimal(table, options):
-        found = _plain(cells)
+        found = _plain(cells, room)
     found = found or _spelled(table, name, options)
     codes = [float(word) for word in options.missing or () if re.fullmatch(r"-?(\d+\.?\d*|inf)", word)]
     return replace(found, values=np.where(np.isin(found.values, codes), np.nan, found.values)) if codes else found
@@ -66,22 +66,22 @@ def decimal_mark(table: Table) -> str:
     return table.decimal_marks[0]
 
 
-def _plain(cells: Cells) -> Numbers | None:
+def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
     """The fast way, for numbers as programs write them."""
-    parts = []
-    gaps = pa.array(("", "NA", "N/A", "?", "null", "NULL"))
-    has_gaps = False
-    for chunk in (cells[:_SAMPLE], *cells[_SAMPLE:].chunks):  # a cast that fails is slow, so start small
-        if not has_gaps:
-            with suppress(pa.ArrowInvalid):
-                parts.append(chunk.cast(pa.float64()).to_numpy())
-                continue
-        has_gaps = True
-        try:
-            parts.append(pc.if_else(pc.is_in(chunk, gaps), "nan", chunk).cast(pa.float64()).to_numpy())
-        except pa.ArrowInvalid:
-            return None
-    return Numbers(np.concatenate(parts))
+    values, start = np.empty(len(cells)) if room is None else room, 0
+    gaps = None
+    for chunk in (*cells[:_SAMPLE].chunks, *cells[_SAMPLE:].chunks):  # a cast that fails is slow, so start small
+        while True:
+            try:
+                known = chunk if gaps is None else pc.if_else(pc.is_in(chunk, gaps), "nan", chunk)
+                values[start : start + len(chunk)] = known.cast(pa.float64()).to_numpy()
+                break
+            except pa.ArrowInvalid:
+                if gaps is not None:
+                    return None
+                gaps = pa.array(("", "NA", "N/A", "?", "null", "NULL"))
+        start += len(chunk)
+    return Numbers(values)
 
 
 def _spelled(table: Table, name: str, options: Options) -> Numbers:

@@ -30,8 +30,13 @@ def infer(
     tables: Sequence[Table], names: Sequence[str], options: Options, report: Report, *, fill: bool
 ) -> tuple[Encoding, np.ndarray]:
     """An encoding of these columns, and X. `fill` gives missing numbers their median, for models that need that."""
+    rooms = [np.empty((len(table), len(names)), order="F") for table in tables]  # X, if all columns are numbers
+
+    def read(at: int) -> list[Numbers]:
+        return [numbers.read(one, names[at], options, room[:, at]) for one, room in zip(tables, rooms, strict=True)]
+
     with ThreadPoolExecutor(pa.cpu_count()) as pool:
-        parsed = list(pool.map(lambda name: [numbers.read(table, name, options) for table in tables], names))
+        parsed = list(pool.map(read, range(len(names))))
     found: Encoding = []
     for name, columns in zip(names, parsed, strict=True):
         if is_numeric(tables, name, columns, options, report):
@@ -45,7 +50,11 @@ def infer(
         why = f"left out: {'; '.join(reasons[-5:])}" if names else "it has only the target (--param separator=…)"
         raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
     by_table = (dict(zip(names, columns, strict=True)) for columns in zip(*parsed, strict=True))
-    parts = [encoding.apply(found, one, options, report, known) for one, known in zip(tables, by_table, strict=True)]
+    fits = [one["column"] for one in found] == list(names)
+    parts = [
+        encoding.apply(found, table, options, report, known, room if fits else None)
+        for table, known, room in zip(tables, by_table, rooms, strict=True)
+    ]
     return found, joined(parts)
 
 
