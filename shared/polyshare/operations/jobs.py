@@ -66,7 +66,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
     )
     if row.action is Action.TRANSLATE:
         document.gate = request["gate"]
-        document.translate = {name: request[name] for name in ("opset", "dtype") if name in request}
+        document.translate = {name: request[name] for name in ("opset", "dtype", "example") if name in request}
     return document
 
 

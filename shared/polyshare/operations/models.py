@@ -145,6 +145,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         "gate": resolve(GATE),
         "opset": opset,
         **({"dtype": body.dtype} if body.dtype else {}),
+        **({"example": True} if body.example is not None else {}),
         "inputs": {
             "model": _commitment(model),
             **({"dataset": _commitment(dataset)} if dataset is not None else {}),
@@ -236,7 +237,8 @@ def _commitment(asset: Asset) -> str:
 def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
     """Whether an earlier request for a translation covers this one, so that its result can be reused."""
     same = all(earlier.get(name) == request.get(name) for name in ("schema", "environment", "gate", "opset", "dtype"))
-    return same and earlier["inputs"].items() >= request["inputs"].items()
+    is_checked = "example" in earlier or "example" not in request  # other translations may not have read their data
+    return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
 
 
 def _gpu_type(settings: Settings, body: RegisterModel) -> dict[str, str]:
