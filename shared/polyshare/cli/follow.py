@@ -14,6 +14,7 @@ from polyshare.api import Status
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, following, label, style, when, with_json
+from polyshare.cli.units import duration, size
 from polyshare.errors import Invalid, printable
 
 if TYPE_CHECKING:
@@ -50,6 +51,9 @@ def status(out: Output, ref: str, follow: bool) -> int:
     type=click.Choice(["float32", "float64"]),
     help="Type of floating-point inputs: models in float32 run on more hardware.  [default: the model's own]",
 )
+@click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
+@click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
+@click.option("--disk", metavar="4G", help="Limit of the translation's files.")
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
 @click.option("--wait", is_flag=True, help="Wait until the translation is finished.")
 @with_json
@@ -59,12 +63,18 @@ def translate(
     example: str | None,
     opset: int | None,
     dtype: Literal["float32", "float64"] | None,
+    limit: str | None,
+    memory: str | None,
+    disk: str | None,
     allow_revoked: bool,
     wait: bool,
 ) -> int | None:
     """Translate a trained model to ONNX, with a certificate that both give the same outputs."""
+    limits = {"seconds": duration(limit), "memory": size(memory), "disk": size(disk, "--disk")}
     with out.client() as client:
-        registered = client.translate(model, example=example, opset=opset, dtype=dtype, allow_revoked=allow_revoked)
+        registered = client.translate(
+            model, example=example, opset=opset, dtype=dtype, allow_revoked=allow_revoked, **limits
+        )
         if wait:
             out.note(f"translation {registered.id}")
             return follow_asset(out, client, registered.id)

@@ -12,7 +12,7 @@ import click
 
 from polyshare.api import InboxCredentials, Registered
 from polyshare.cli.output import Output, echo, echo_json, fields, following, heading, label, style, when, with_json
-from polyshare.cli.units import read_bytes, read_seconds
+from polyshare.cli.units import duration, size
 from polyshare.domain.assets import Visibility
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.values import read_metadata, read_pairs, read_parameter
@@ -266,26 +266,6 @@ def pairs(arguments: tuple[str, ...], option: str, read: Callable[[str], Scalar]
         return read_pairs(arguments, read)
     except Invalid as error:
         raise click.BadParameter(error.message, param_hint=option) from error
-
-
-def duration(limit: str | None) -> int | None:
-    """Parse --time, in seconds."""
-    if limit is None:
-        return None
-    if (found := read_seconds(limit)) is None:
-        raise click.BadParameter(f"{limit!r} is not a duration such as 90s, 30min, 1.5h or 2d", param_hint="--time")
-    return found
-
-
-def size(text: str | None, option: str = "--memory") -> int | None:
-    """Parse an option in bytes."""
-    if text is None:
-        return None
-    if (found := read_bytes(text)) is None:
-        raise click.BadParameter(f"{text!r} is not a size such as 512M, 1.5GB or 2Gi", param_hint=option)
-    if found < 64 * 2**20:
-        raise click.BadParameter(f"{text!r} is too small: the smallest limit is 64M", param_hint=option)
-    return found
 
 
 def _parameter(text: str) -> Scalar:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import click
+
 _AMOUNT = r"(\d{1,18}(?:\.\d+)?|\.\d+)\s*"
 _SECONDS = {
     **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), 1),
@@ -12,6 +14,26 @@ _SECONDS = {
     **dict.fromkeys(("d", "day", "days"), 86_400),
     **dict.fromkeys(("w", "week", "weeks"), 604_800),
 }
+
+
+def duration(limit: str | None) -> int | None:
+    """Parse --time, in seconds."""
+    if limit is None:
+        return None
+    if (found := read_seconds(limit)) is None:
+        raise click.BadParameter(f"{limit!r} is not a duration such as 90s, 30min, 1.5h or 2d", param_hint="--time")
+    return found
+
+
+def size(text: str | None, option: str = "--memory") -> int | None:
+    """Parse an option in bytes."""
+    if text is None:
+        return None
+    if (found := read_bytes(text)) is None:
+        raise click.BadParameter(f"{text!r} is not a size such as 512M, 1.5GB or 2Gi", param_hint=option)
+    if found < 64 * 2**20:
+        raise click.BadParameter(f"{text!r} is too small: the smallest limit is 64M", param_hint=option)
+    return found
 
 
 def read_seconds(text: str) -> int | None:

@@ -242,17 +242,30 @@ class Client:
         opset: int | None = None,
         dtype: Literal["float32", "float64"] | None = None,
         allow_revoked: bool = False,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
     ) -> api.Registered:
         """Translate a trained model to ONNX. Returns the existing translation if there is one.
 
         The translation is compared on the model's own dataset, or on `example`: rows like those that the model is used
         on, as a file, a folder or a registered dataset. A file is registered for it. `dtype` is the type of
-        floating-point inputs; the default is the type in which the model computes.
+        floating-point inputs; the default is the type in which the model computes. `seconds`, `memory` and `disk`
+        (bytes) replace the default limits. The translation fails if the example can't be read.
         """
         if example is not None and Path(example).exists():
             example = self.add_dataset(example).id
         reference = None if example is None else str(example)
-        body = api.Translate(model=model, example=reference, opset=opset, dtype=dtype, allow_revoked=allow_revoked)
+        body = api.Translate(
+            model=model,
+            example=reference,
+            opset=opset,
+            dtype=dtype,
+            allow_revoked=allow_revoked,
+            seconds=seconds,
+            memory=memory,
+            disk=disk,
+        )
         return self._endpoint.call("POST", "translate", "/", api.Registered, body, key=secrets.token_hex(16))
 
     def inbox_credentials(self, organisation: str | None = None) -> api.InboxCredentials:

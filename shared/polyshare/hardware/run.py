@@ -191,7 +191,9 @@ class Workbench:
                 or f"the run ended without an answer: {finished.reason} {untrusted_files.tail(log, 600)}".strip()
             )
         if finished.status != "done":
-            raise NotRun(f"the run was stopped ({finished.status}): {finished.reason}")
+            has_option = finished.raisable and finished.status in ("time", "memory")
+            advice = f". Raise it with --{finished.status}" if has_option else ""
+            raise NotRun(f"the run was stopped ({finished.status}): {finished.reason}{advice}")
         return out
 
     def collect(self, out: Path, names: Sequence[str]) -> Path:

@@ -158,7 +158,7 @@ def machine_class(threads: int) -> dict[str, str]:
     return {
         "architecture": platform.machine(),
         "cpu": _cpu_level(),
-        "threads": str(threads),
+        "threads": str(min(threads, len(os.sched_getaffinity(0)))),
         "accelerator": "none",
         "driver": "none",
         "python": platform.python_version(),
