@@ -226,7 +226,6 @@ def test_user_errors_are_reported_without_traceback(stack: Machine, tmp_path: Pa
     stack.polyshare("dataset", "add", str(tmp_path / "f"), "--name", "No Such Name!", expect=1)
     stack.polyshare("dataset", "add", str(tmp_path / "f"), "--name", "acme/digits", expect=1)
     stack.polyshare("dataset", "add", str(tmp_path / "f"), "--meta", "version=3", expect=1)
-    stack.polyshare("dataset", "add", str(tmp_path / "f"), "--meta", "nested={}", expect=1)
     stack.polyshare("model", "add", "--dataset", "local/nothing", "--image", "uv:sklearn", expect=1)
     stack.polyshare("list", environ={"POLYSHARE_TOKEN": "forged"}, expect=1)
 

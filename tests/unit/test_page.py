@@ -71,7 +71,7 @@ def test_asset_shows_card_table_images_lineage_and_training(http: HttpWorld) -> 
     model = http.world.model(dataset.id, name="forest")
     http.world.settle(sweeps=4)
     text = get(http, f"/assets/{dataset.id}").body.decode()
-    for wanted in ("<h1>Digits</h1>", 'href="https://example.org"', "<td>x</td>", "file?path=one.png", "forest@1"):
+    for wanted in ("<h1>Digits</h1>", 'href="https://example.org"', "<th>x</th>", "file?path=one.png", "forest@1"):
         assert wanted in text
     assert EVIL not in text
     assert 'href="javascript' not in text

@@ -84,7 +84,7 @@ def match(table: Table, wanted: Sequence[str]) -> list[str]:
 def by_position(table: Table, candidates: Sequence[Sequence[str]], report: Report) -> Table:
     """Name the columns by the first candidate of the table's width, if the table or the candidate has no names."""
     for names in candidates:
-        has_names = not all(map(str.isdecimal, names))
+        has_names = not all(name.isdecimal() and int(name) < len(candidates[0]) for name in names)
         is_named = table.has_header and (has_names or all(map(table.find, names)))
         if len(names) == len(table.padded(len(names)).columns) and not is_named:
             if has_names or table.has_header:
@@ -116,8 +116,9 @@ def numbers_of(
         values[others[truths >= 0]] = truths[truths >= 0]
         others = others[truths < 0]
     if len(others) and name not in map(table.find, options.numbers):
+        what = "number with the unit of the others" if found.unit else "number"
         raise Unreadable(
-            f"{table.where(others[0], name)} is not a number ({counted(len(others), 'such cell')}). Correct it, or "
+            f"{table.where(others[0], name)} is not a {what} ({counted(len(others), 'such cell')}). Correct it, or "
             f"read such cells as missing with --param numbers={name}. For a training, there are also "
             f"categories={name} and drop={name}"
         )
@@ -134,7 +135,8 @@ def days_of(table: Table, name: str, trained: str | None, options: Options) -> n
     if len(wrong):
         raise Unreadable(
             f"{table.where(wrong[0], name)} is not a date like the others ({counted(len(wrong), 'such cell')}). Write "
-            "it as 2024-01-31, or name words for a missing value with --param missing=WORD"
+            "it as 2024-01-31, or name words for a missing value with --param missing=WORD. For a training, there "
+            f"are also categories={name} and drop={name}"
         )
     differs = np.any([(found.days[other] != days) & ~found.missing for other in fitting], axis=0)
     if order is None and differs.any():

@@ -12,6 +12,7 @@ import numpy as np
 
 from polyshare.data import encoding, layout
 from polyshare.data.files import charsets, formats, records
+from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import LAYOUT, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
@@ -47,6 +48,7 @@ class Reader:
     inputs: Sequence[Input]
     encoding: encoding.Encoding
     columns: Sequence[str]  # of the training data
+    had_header: bool
     target: str | None
     options: Options
     report: Report
@@ -63,7 +65,9 @@ class Reader:
         options = replace(Options.of({**kept, **parameters}), trained_decimal=reading.get("decimal"))
         target = None if signature.get("target") is None else str(signature["target"])
         features = signature.get("encoding") or []
-        return cls(signature["inputs"], features, reading.get("columns", []), target, options, report)
+        is_numbered = all(map(str.isdecimal, [*encoding.columns_of(features), target or "0"]))
+        had_header = reading.get("header", not is_numbered)
+        return cls(signature["inputs"], features, reading.get("columns", []), had_header, target, options, report)
 
     def read(self, source: Source, most: int | None = None) -> Values:
         """The values in a file; of a table at most `most` rows."""
@@ -76,18 +80,16 @@ class Reader:
         return self.of_table(self.table(source, most))
 
     def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
-        """A file's table, whose columns have the names of the training data if it has no header."""
-        expected = encoding.columns_of(self.encoding) or [one["name"] for one in self.inputs]
-        options, own = self.options, Report()
-        if [one["dtype"] for one in self.inputs] == ["string"] and options.header is None and not self.labelled:
-            with suppress(Unreadable):  # a list of texts has a header only if that names the input
-                plain = formats.read(source, replace(options, header=False, separator=","), own, most=most)
-                first, *more = plain.columns.values()
-                if not more and not plain.renamed([str(first[0])]).find(expected[0]):
-                    self.report.lines |= own.lines
-                    self.report.notice(f"the first line of {source.name} is read as a text (--param header=true)")
-                    return plain
-        return formats.read(source, options, self.report, expected, most=most, partial=partial)
+        names = encoding.columns_of(self.encoding) or [one["name"] for one in self.inputs]
+        takes_texts = [one["dtype"] for one in self.inputs] == ["string"]
+        expected = Expected(
+            names=names if self.had_header or not self.encoding else (),
+            categories={one["equals"] for one in self.encoding if "equals" in one},
+            bare=not self.had_header if self.encoding else not self.labelled,
+            numbers=not self.encoding and all(one["dtype"] != "string" for one in self.inputs),
+            texts=takes_texts and _width(self.inputs[0]) == 1,
+        )
+        return formats.read(source, self.options, self.report, expected, most=most, partial=partial)
 
     def named(self, table: Table) -> Table:
         """The table with the names that the encoding uses, if only the positions of its columns can tell them."""
@@ -126,7 +128,9 @@ class Reader:
         if len(widths) > 1 and (wanted is None or (table.has_header and not self.labelled)):
             encoding.match(table, [one["name"] for one in self.inputs])
         target = table.find(self.target) if self.target and (table.has_header or len(names) != wanted) else None
-        names = [name for name in names if name != target and name not in table.unnamed]
+        names = [name for name in names if name != target]
+        if len(names) != wanted:
+            names = [name for name in names if name not in table.unnamed]
         if self.labelled and target is None and len(names) - 1 == wanted:
             names.pop()
         if wanted not in (None, len(names)):

@@ -28,7 +28,10 @@ _SPLITS = {
     )
     for word in words.split()
 }
-_ABOUT = re.compile(r"readme|licen[cs]e|submission$|dictionary|description|codebook|metadata$|^dataset_(infos?|dict)$")
+_ABOUT = re.compile(
+    r"readme.*|licen[cs]e|.*submission|((data(set)?|columns?|variables?)[\W_]*)?"
+    r"(dictionary|dict|descriptions?|codebook|metadata|infos?)"
+)
 
 Splits = dict[str, list[Source]]
 
@@ -55,7 +58,7 @@ def tables(sources: Sequence[Source], report: Report, *, stated: bool = False) -
     """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
     found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
-    found = [one for one in found if stated or not _ABOUT.search(one.stem)] or found
+    found = [one for one in found if stated or not _ABOUT.fullmatch(one.stem)] or found
     first: dict[tuple[str | None, ...], Source] = {}
     for one in sorted(found, key=lambda one: (rank(one), one.member is not None)):
         place = [folder for folder in one.folders if folder.lower() != one.stem]
@@ -67,7 +70,14 @@ def tables(sources: Sequence[Source], report: Report, *, stated: bool = False) -
     if {"train", "test"} <= named and not stated:  # the others are further tables, or all rows together
         has_channel = any(one.folders[:1] == ("test",) for one in found)
         found = [one for one in found if has_channel or split_of(one)]
-    return _grouped([(split_of(one), one) for one in found])
+    stems = tuple(one.stem for one in found if split_of(one) is None)
+
+    def is_meant(one: Source) -> bool:
+        """blood_test_2023.csv beside clinic.csv is no test set, but cars_test.csv beside cars.csv is."""
+        starts = (re.split(r"[\W_\d]", name.lower())[0] for name in (*one.folders, one.stem))
+        return "train" in named or one.stem.startswith(stems) or any(word in _SPLITS for word in starts)
+
+    return _grouped([(split_of(one) if is_meant(one) else None, one) for one in found])
 
 
 def samples(sources: Sequence[Source], suffixes: Sequence[str]) -> Splits:
@@ -100,7 +110,7 @@ def _grouped(files: list[tuple[str | None, Source]]) -> Splits:
     found: Splits = {}
     has_training = any(split in (None, "train") for split, _ in files)
     for split, one in files:
-        if not has_training and one.folders[:1] != ("test",):  # blood_test.csv alone is no test set
+        if not has_training and one.folders[:1] != ("test",):  # there is nothing else to train on
             split = "train"
         found.setdefault(split or "train", []).append(one)
     return found

@@ -91,7 +91,8 @@ class Table:
 
 def key(name: str) -> str:
     """What the spellings of a column's name have in common."""
-    return re.sub(r"[\s_\ufeff\u200b]+|[.-](?=[^\W\d])", "", unicodedata.normalize("NFKC", name).casefold())
+    name = name or "Unnamed: 0"  # format 2 stored a saved index, # and ' as parts of names
+    return re.sub(r"^# |^'|'$|[\s_\ufeff\u200b]+|[.-](?=[^\W\d])", "", unicodedata.normalize("NFKC", name).casefold())
 
 
 def check_size(file: str, rows: int, columns: int) -> None:

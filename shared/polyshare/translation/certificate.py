@@ -97,6 +97,7 @@ class Reading(msgspec.Struct, frozen=True):
     """How the table that a model was trained on was read."""
 
     columns: list[str] = []  # all of them, in order
+    header: bool = True  # else they are numbered
     parameters: dict[str, str] = {}  # of the reader, as the user stated them
     decimal: Literal[".", ","] | None = None
 

@@ -95,3 +95,37 @@ def test_encoding_of_format_2_keeps_its_meaning(tmp_path):
     encoding = [*({"column": "a", "equals": one} for one in ("?", "Red", "red")), {"column": "b", "part": "days"}]
     x, _ = values(tmp_path, {"inputs": X, "encoding": encoding}, "a,b\n?,1970-01-03\nred,\nRed,19700102\n")
     assert x == [[1, 0, 0, 2], [0, 0, 1, 0], [0, 1, 0, 1]]
+
+
+def model(*features, dtype="float64", width=2):
+    encoding = [{"column": one} if isinstance(one, str) else {"column": one[0], "equals": one[1]} for one in features]
+    return {"inputs": [{"name": "X", "dtype": dtype, "shape": [None, len(features) or width]}], "encoding": encoding}
+
+
+@pytest.mark.parametrize(
+    ("signature", "data", "rows"),
+    [
+        (model("", "a"), ",a,y\n0,1.5,0\n", [[0, 1.5]]),
+        (model("# a", "'b'"), "# a,'b'\n1,2\n3,4\n", [[1, 2], [3, 4]]),
+        ({**model("400", "410"), "target": "y"}, "410,400\n0.1,0.2\n", [[0.2, 0.1]]),
+        (model(("grade", "Average"), "area"), "grade,area\nGood,80\nAverage,60\n", [[0, 80], [1, 60]]),
+        (model(("a", "more"), ("b", "more")), "a,b\nmore,more\n2,4\n3,2\n", [[1, 1], [0, 0], [0, 0]]),
+        (model(("0", "more"), ("1", "low")), "more,low\n2,high\n", [[1, 1], [0, 0]]),
+        (model(("0", "red"), "1"), "red,\nblue,2\n", [[1, pytest.approx(float("nan"), nan_ok=True)], [0, 2]]),
+        (model(), "a,b\ntrue,false\n", [[1, 0]]),
+        (model("x"), "x\n1,5\n", [[1.5]]),
+        (model("0", "1"), "0,1\n0.5,0.2\n", [[0, 1], [0.5, 0.2]]),
+        (model(), "0,1\n0.5,0.2\n", [[0, 1], [0.5, 0.2]]),
+        (model(dtype="string"), "red,small\nblue,big\n", [["red", "small"], ["blue", "big"]]),
+        (model(dtype="string", width=1), "#win a prize\nhello, you\n", [["#win a prize"], ["hello, you"]]),
+        (model(dtype="string", width=1), "X\ngood; cheap\nbad; slow\n", [["good; cheap"], ["bad; slow"]]),
+        (model(dtype="string", width=1), "X,a,b\nfine,1,2\nthis is bad,,\n", [["fine"], ["this is bad"]]),
+    ],
+)
+def test_few_rows_are_not_taken_for_headers_units_or_totals(signature, data, rows, tmp_path):
+    assert values(tmp_path, signature, data)[0] == rows
+
+
+def test_surplus_cell_is_no_row_number(tmp_path):
+    with pytest.raises(Unreadable, match="line 2 has 3 cells"):
+        values(tmp_path, model("a", "b"), "a,b\n1,200,7\n")

@@ -61,8 +61,9 @@ def test_validation_rows_are_not_trained_on(tmp_path):
     assert (len(found.train.y), found.validation.x.tolist(), found.test) == (150, features(OTHERS), None)
 
 
-def test_only_file_is_training_data_whatever_its_name(tmp_path):
-    assert len(read(tmp_path, {"blood_test.csv": TRAIN})[0].train.y) == 150
+def test_words_in_the_names_of_ordinary_files_mean_nothing(tmp_path):
+    assert len(read(tmp_path, {"test.csv": TRAIN})[0].train.y) == 150
+    assert len(read(tmp_path, {"blood_test_2023.csv": TRAIN, "job_descriptions.csv": TEST})[0].train.y) == 200
 
 
 def test_kaggle_submission_names_the_target(tmp_path):

@@ -48,11 +48,14 @@ SAME = {
     "units": (with_line(",,kg,EUR,", 1), "skipped line 2"),
     "no header": (text(ROWS, None), "has no header"),
     "numbered header": (text(ROWS, range(5)), "line 1 is read as the header"),
+    "header numbered from 1": (text(ROWS, range(1, 6)), "line 1 is read as the header"),
     "repeated header": (with_line("\ufeff" + ",".join(HEADER)), "1 repeated header in a.csv, line 72"),
     "empty row": (with_line(",,,,"), "1 empty row in a.csv, line 72"),
     "separator after rows only": (CLEAN.replace("\n", ",\n").replace(",\n", "\n", 1), ""),
     "total": (CLEAN + "Total,,3054.19,359299,\n", "1 total in a.csv, line 152"),
     "footnote": (CLEAN + "\nSource: the post office\n", "1 footnote in a.csv, line 153"),
+    "footnotes below a rule": (CLEAN + "__________\nProvisional\n", "2 footnotes"),
+    "JSON with an index of texts": ({"a.json": FRAME.rename(index="parcel {}".format).to_json()}, ""),
     "index of pandas": (FRAME.to_csv(), "is a row number"),
     "row names of R": (text([[n, *row] for n, row in enumerate(ROWS, 1)]), "is a row number"),
     "identifier": (text([[7 * n, *row] for n, row in enumerate(ROWS)], ["ParcelID", *HEADER]), "numbers=ParcelID"),
@@ -201,6 +204,16 @@ def test_unclosed_quotation_mark_swallows_no_rows(tmp_path):
     assert "line 72: a quotation mark is not closed" in report
 
 
+def test_quotation_marks_in_different_rows_do_not_merge_them(tmp_path):
+    found, _ = read(tmp_path, {"a.tsv": 'text\ty\n"So it began\t0\nwent on\t1\nand ended."\t0\n'})
+    assert found.train.y.tolist() == [0, 1, 0]
+
+
+def test_seasons_are_no_months(tmp_path):
+    rows = [[f"20{year:02}-{year + 1:02}", year % 2] for year in range(5, 15)]
+    assert "categories (season)" in read(tmp_path, text(rows, ["season", "y"]))[1]
+
+
 def test_missing_target_leaves_out_its_row_and_keeps_the_task(tmp_path):
     rows = [[row[0], "NA" if n == 70 else row[2]] for n, row in enumerate(ROWS)]
     found, report = read(tmp_path, text(rows, ["town", "cost"]))
@@ -215,6 +228,9 @@ def test_missing_target_leaves_out_its_row_and_keeps_the_task(tmp_path):
         (["+", "-"], {}),
         (["hard", "none"], {}),
         (["A", "a"], {}),
+        (["3G", "4G"], {}),
+        (["1", "1.5", "2+"], {}),
+        (["None", "1", "2"], {}),
         (["1", "2", "3+"], {}),
         (["EU", "NA"], {"missing": ""}),
     ],

@@ -32,7 +32,7 @@ _OTHERS = [
     "cp932",
     "euc_jp",
     "gb18030",
-    "big5",
+    "cp950",
     "cp949",
 ]
 # What a wrong Latin character set makes of a word: a sign beside a letter, or a capital after a small letter.

@@ -7,7 +7,7 @@ import io
 import itertools
 import re
 from collections import Counter, deque
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import numpy as np
@@ -18,14 +18,15 @@ from polyshare.data.cells import numbers
 from polyshare.data.files import grid, header
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
-from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size
+from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, key
 
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 _SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
+_NONE = "\x1f"  # the separator of a single column
 _HEAD = 256 * 1024  # characters that show the separator
 
 
-def read(file: str, text: Any, options: Options, report: Report, expected: Collection[str], most: int | None) -> Table:
+def read(file: str, text: Any, options: Options, report: Report, expected: header.Expected, most: int | None) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
     csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
     head, size = list[str](), 0
@@ -36,7 +37,7 @@ def read(file: str, text: Any, options: Options, report: Report, expected: Colle
             head.append(line)
             size += len(line)
     stated = re.match(r'"?sep=(.)"?\W*$', head[0], re.IGNORECASE) if head else None  # a line for Excel
-    separator = options.separator or (stated[1] if stated else _separator(file, head))
+    separator = options.separator or (stated[1] if stated else _separator(file, head, expected))
     rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated))
     top, rows = header.find(file, rows, options, report, expected)
     is_spaced = separator == " " or any(f'{separator} "' in line for line in head)
@@ -74,6 +75,9 @@ def records(file: str, text: Iterable[str], separator: str, report: Report, skip
     while True:
         try:
             for cells in reader(iter(feed, None), strict=True):
+                has_whole_lines = len(used) > 1 and all(line.count(separator) == len(cells) - 1 for line in used)
+                if has_whole_lines and len(cells) > (1 if separator == "\t" else 3):
+                    raise csv.Error("the quotation marks are in different rows")
                 yield number, cells
                 number += len(used)
                 used.clear()
@@ -95,8 +99,16 @@ def records(file: str, text: Iterable[str], separator: str, report: Report, skip
         number += 1
 
 
-def _separator(file: str, head: list[str]) -> str:
+def _separator(file: str, head: list[str], expected: header.Expected) -> str:
     """The separator that gives most rows the same width, and leaves the fewest other separators in their cells."""
+    if head and len(expected.names) == 1 and key(head[0].strip().strip('"')) in map(key, expected.names):
+        return _NONE
+    if expected.texts and not any(
+        key(name) in map(key, re.split(r'[\t;|,"]', line)) for name in expected.names for line in head[:20]
+    ):
+        is_list = file.lower().endswith(".txt") and "\t" not in "".join(head[:1])
+        if is_list or not set(_SEPARATORS) & set("".join(head[:1])):
+            return _NONE
     scores = {}
     for separator in (*_SEPARATORS, " "):
         if not any(separator in line for line in head):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import re
 import zipfile
-from collections.abc import Collection
 from dataclasses import replace
 from urllib.parse import unquote
 
@@ -13,11 +12,13 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data.files import charsets, delimited, records
+from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, check_unpacked, naming
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Table
 
+_NOTHING = Expected()
 _NOT_DATA = {
     rb"\xd0\xcf\x11\xe0": "is an old or encrypted Excel file: save it as xlsx without a password, or as CSV",
     rb"version https://git-lfs": "is a pointer of Git LFS, not the data: run git lfs pull, and register it again",
@@ -29,14 +30,14 @@ def read(
     source: Source,
     options: Options,
     report: Report,
-    expected: Collection[str] = (),
+    expected: Expected = _NOTHING,
     *,
     most: int | None = None,
     partial: bool = False,
 ) -> Table:
     """The table in a file, or its first `most` rows. Raises Unreadable.
 
-    `expected` are names that its header is likely to have. A `partial` file is only the beginning of a text.
+    A `partial` file is only the beginning of a text.
     """
     file, data = source.name, source.read(partial=partial)
     start = bytes(data[:100])

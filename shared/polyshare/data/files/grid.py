@@ -10,15 +10,15 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from polyshare.data.cells import dates, numbers
-from polyshare.data.files.header import Top, is_comment
+from polyshare.data.files.header import FEW, Top, is_comment
 from polyshare.data.report import Report, Unreadable, counted, listed
 from polyshare.data.table import Cells, Row, Table, check_size, columns_of, flags, texts
 
 TOTAL = re.compile(
-    r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|average|mean|итого|合计|合計):?",
+    r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|итого|合计|合計):?",
     re.I,
 )
-_FOOTNOTES = 20  # lines at most
+_FOOTNOTES = 100  # lines at most
 
 
 def collect(file: str, rows: Iterable[Row], width: int, report: Report) -> tuple[list[Cells], np.ndarray]:
@@ -42,7 +42,7 @@ def collect(file: str, rows: Iterable[Row], width: int, report: Report) -> tuple
                 yield line, cells[:width]
             elif is_comment(cells) or (cells[0].startswith("#") and len(cells) <= width / 2):
                 comments.append(line)
-            elif len(notes) < _FOOTNOTES and len(cells) <= max(1, width / 2) and _is_note(cells[0]):
+            elif len(notes) < _FOOTNOTES and len(cells) <= max(1, width / 2) and (notes or _is_note(cells[0])):
                 notes.append((line, cells))
             else:
                 raise ragged(*(notes[0] if notes else (line, cells)))
@@ -123,8 +123,9 @@ def _without_footer(found: Table, report: Report) -> Table:
         if len(words) != 1 or words[0][0] is not filled[0][0]:
             break
         cells, text = words[0]
-        is_total = TOTAL.fullmatch(text.strip())
+        is_total = TOTAL.fullmatch(text.strip()) or (end > 2 * FEW and text.strip().lower() in ("average", "mean"))
         is_note = len(filled) == 1 and len(columns) > 2 and cells is columns[0] and _is_note(text)
+        is_note = is_note and end > FEW and sum(map(_is_note, cells[:FEW].to_pylist())) < 3  # not a column of sentences
         if not (is_total or is_note) or pc.sum(pc.equal(cells, text)).as_py() > 1:
             break
         end -= 1
@@ -135,7 +136,7 @@ def _without_footer(found: Table, report: Report) -> Table:
 def _is_note(text: str) -> bool:
     text = text.strip()
     is_value = numbers.looks_like(text) or dates.looks_like(text)
-    return not is_value and bool(TOTAL.fullmatch(text) or re.search(r"^[(*©-]|:( |$)| .+ |^\d+ \w+$", text))
+    return not is_value and bool(TOTAL.fullmatch(text) or re.search(r"^[(*©_-]|:( |$)| .+ |^\d+ \w+$", text))
 
 
 def _left_out(file: str, lines: Sequence[int], what: str, report: Report) -> None:

@@ -15,8 +15,20 @@ from polyshare.data.report import Report, Unreadable, counted
 from polyshare.data.table import Row, check_size, key
 
 ROWS = 200  # that are examined
+FEW = 10  # rows, among which no row stands out as units or a footnote
 _CELLS, _COLUMNS = 200_000, 20  # at most; and the columns at each end of a row that are examined
 _ADVICE = "--param header=true or false; skip=N skips the first lines"
+
+
+@dataclass(frozen=True)
+class Expected:
+    """What the model or the training data say about a file. A few rows alone often can't show their header."""
+
+    names: Collection[str] = ()  # that a header is likely to have
+    categories: Collection[str] = ()  # that only rows have
+    bare: bool = False  # in doubt, there is no header
+    numbers: bool = False  # rows have no texts
+    texts: bool = False  # in doubt, there is one column
 
 
 @dataclass(frozen=True)
@@ -29,9 +41,9 @@ class Top:
 
 
 def find(
-    file: str, rows: Iterator[Row], options: Options, report: Report, expected: Collection[str]
+    file: str, rows: Iterator[Row], options: Options, report: Report, expected: Expected
 ) -> tuple[Top, Iterator[Row]]:
-    """The start of the table and its rows of data. `expected` are names that a header is likely to have."""
+    """The start of the table and its rows of data."""
     head: list[Row] = []
     filled = size = 0
     for row in rows:
@@ -42,7 +54,7 @@ def find(
         if filled >= ROWS or (size > _CELLS and filled > 5):
             break
     seen = [(line, [cell.strip() for cell in cells]) for line, cells in head if any(map(str.strip, cells))]
-    if not filled:
+    if not seen:
         raise Unreadable(f"{file} is empty")
     sample = _Sample(file, [cells for _, cells in seen], [line for line, _ in seen])
     at, is_header = sample.start(options.header, expected, report)
@@ -81,7 +93,7 @@ class _Sample:
 
     def __init__(self, file: str, rows: list[list[str]], lines: list[int]) -> None:
         self.file, self.rows, self.lines = file, rows, lines
-        widths = Counter(len(row) for row in rows if not is_comment(row))
+        widths = Counter(len(row) for row in rows if not is_comment(row)) or Counter([1])
         self.width = max(widths, key=lambda width: (widths[width] * (1 if width > 1 else 0.2), width))
         self.full = [row for row in rows if len(row) == self.width and not is_comment(row)]
         later = self.full[len(self.full) // 2 :]
@@ -90,25 +102,33 @@ class _Sample:
         kinds = {at: Counter(_kind(row[at]) for row in later[-30:]) for at in self.examined}
         self.typed = [at for at, kind in kinds.items() if kind["value"] > 3 * kind["text"]]  # numbers or dates
 
-    def start(self, stated: bool | None, expected: Collection[str], report: Report) -> tuple[int, bool]:
+    def start(self, stated: bool | None, expected: Expected, report: Report) -> tuple[int, bool]:
         """The position of the table's first row, and whether that is a header."""
-        first = next((at for at, row in enumerate(self.rows) if not self._is_title(row)), 0)
+        known = [len(row) == self.width and any(cell in expected.categories for cell in row) for row in self.rows]
+        first = next((at for at, row in enumerate(self.rows) if known[at] or not self._is_title(row)), 0)
+        if expected.texts and self.width == 1:  # a text can look like a comment
+            first = 0
         if stated is False:
             return first, False
-        keys = {key(name) for name in expected if not name.isdecimal()}
+        keys = set(map(key, expected.names))
+        if any(map(numbers.looks_like, keys)):  # rows can have some of these too
+            if keys <= set(map(key, self.rows[first])):
+                return first, True
+            keys = {one for one in keys if not numbers.looks_like(one)}
         matches = [len(keys & set(map(key, row))) for row in self.rows[: first + 20]] if keys else [0]
         if max(matches) * 2 > len(keys):
             return matches.index(max(matches)), True
+        is_row = not stated and known[first]
         above = range(max(0, first - 1), min(len(self.rows), first + 20))
         names = [at for at in above if self._can_name(at)]
-        if names:
+        if names and not is_row:
             best = max(names, key=lambda at: (self._texts(at), not is_comment(self.rows[at]), self._variety(at)))
             before = [at for at in range(first, best) if not self._texts(at) and not self._is_title(self.rows[at])]
             if all(self._filled(self.rows[at]) < min(self.used, 3) for at in before):
                 return best, True
         if stated:
             return first, True
-        is_header = self._is_header(first)
+        is_header = not is_row and self._is_header(first, expected)
         if not is_header:
             report.notice(f"{self.file} has no header: its columns are numbered from 0 (--param header=true)")
         elif not self._texts(first):
@@ -126,16 +146,23 @@ class _Sample:
             row.pop()
         if len(row) == self.width - 1 and any(one[-1] for one in below):
             labels = [one[0] for one in below]
-            if labels == [str(number + 1) for number in range(len(labels))]:
+            if (
+                len(labels) >= 5
+                and not row[0].lower().endswith("id")
+                and labels == [str(number + 1) for number in range(len(labels))]
+            ):
                 return ["", *row]  # R has no name for the row numbers
         return row
 
     def has_units(self, at: int) -> bool:
         """Whether a row has only texts above the columns of numbers and dates, and nothing that rows below have."""
-        if at + 1 >= len(self.rows) or len(self.rows[at]) != self.width or not self._texts(at):
+        if at + FEW > len(self.rows) or len(self.rows[at]) != self.width or not self._texts(at):
             return False
         row = self.rows[at]
         if any(re.match(r"\W*\d", row[column]) for column in self.typed):
+            return False
+        texts = [column for column in self.typed if _kind(row[column]) == "text"]
+        if any(other[column] == row[column] for other in self.full if other != row for column in texts):
             return False
         others = [row[column] for column in self.examined if column not in self.typed]
         return not any(self._recurs(row).values()) and (self._texts(at) > 1 or not any(others))
@@ -156,16 +183,20 @@ class _Sample:
         fits = len(row) - (row[0] == "#") == self.width or not is_comment(row)
         return fits and self._variety(at) * 2 > self.used and not all(self._recurs(row).values() or [False])
 
-    def _is_header(self, at: int) -> bool:
+    def _is_header(self, at: int, expected: Expected) -> bool:
         """For a first row that doesn't have texts above most columns of numbers."""
         row = self.rows[at]
         if len(row) != self.width:
             return any(_kind(cell) == "text" for cell in row)
+        if expected.numbers and all(_kind(cell) == "text" and cell.lower() not in ("true", "false") for cell in row):
+            return True
+        if expected.bare:
+            return len(row) > 3 and row == list(map(str, range(len(row)))) and self._numbers_are_names(row)
         recurs = self._recurs(row)
         if recurs and sum(recurs.values()) * 2 >= len(recurs):
             return False
         if not self.typed:
-            return len(set(row)) * 2 > self.used
+            return len(set(row)) * 2 > self.used and not any(re.search(r"\w@\w+\.|\d-\d+-\d", cell) for cell in row)
         if self._numbers_are_names(row):
             return True
         is_foreign = recurs and not any(recurs.values())
@@ -180,7 +211,8 @@ class _Sample:
         values, others = list(own.values()), [one for one in self.full if one is not row]
         if len(own) < 2 or not others or values != sorted(set(values)):
             return False
-        counts = [row[at] for at in own] == [str(at) for at in range(len(own))]
+        start = int(values[0] == 1 and len(row) > 3)
+        counts = [row[at] for at in own] == [str(start + at) for at in range(len(own))]
         strange = []
         for at in own.keys() & self.examined:
             cells = [one[at] for one in others if one[at]]
@@ -190,7 +222,7 @@ class _Sample:
             strange.append(is_outside or (counts and sum(map(str.isdecimal, cells)) * 4 < len(cells)))
         if not counts and len(own) > 2 and values[0] > 1800 and values == [values[0] + n for n in range(len(own))]:
             return True
-        has_names = bool(self._recurs(row)) and not any(self._recurs(row).values())
+        has_names = any(_kind(row[at]) == "text" for at in self.typed) or not any(self._recurs(row).values() or [True])
         return (counts and (any(strange) or has_names)) or (len(strange) > 1 and all(strange))
 
     def _texts(self, at: int) -> int:

@@ -95,9 +95,11 @@ def _rows(document: Any) -> Iterable[Any]:
         return (dict(zip(document, row, strict=True)) for row in zip(*values, strict=True))
     if _is_list_of(values, dict):
         labels = dict.fromkeys(label for value in values for label in value)
-        if all(map(str.isdecimal, labels)):
+        has_rows = all(map(str.isdecimal, document)) or len(document) > len(labels) > 1  # tables are long, not wide
+        are_alike = all(value.keys() == values[0].keys() for value in values)
+        if all(map(str.isdecimal, labels)) or (are_alike and not has_rows):
             return ({name: column.get(label) for name, column in document.items()} for label in labels)
-        if all(value.keys() == values[0].keys() for value in values):
+        if are_alike:
             return values
     return [document]
 

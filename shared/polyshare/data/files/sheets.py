@@ -6,7 +6,7 @@ import io
 import itertools
 import warnings
 import zipfile
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import openpyxl
@@ -19,7 +19,7 @@ from polyshare.data.table import Row, Table, as_text
 
 
 def read(
-    file: str, data: Bytes, options: Options, report: Report, expected: Collection[str], most: int | None
+    file: str, data: Bytes, options: Options, report: Report, expected: header.Expected, most: int | None
 ) -> Table:
     """See `formats.read`. Formulas count with the values that were saved with them."""
     packed = io.BytesIO(data)

@@ -130,7 +130,12 @@ class Dataset:
             self._x[split].append(x)
         self._origin = f"{tables.target.name!r}, {tables.reason}"
         self.report.add("features", inference.describe(used))
-        reading = {"columns": tables.columns, "parameters": self._parameters, "decimal": tables.decimal}
+        reading = {
+            "columns": tables.columns,
+            "header": tables.has_header,
+            "parameters": self._parameters,
+            "decimal": tables.decimal,
+        }
         return {"encoding": used, "target": tables.target.name, "reading": reading}
 
     def _report_files(self, names: list[str]) -> None:
@@ -151,7 +156,7 @@ class Dataset:
             if len(unknown) > max(1, len(rows.y) / 10):
                 raise Unreadable(
                     f"{listed(self._files[split], 3)}: {problem}, such as {unknown[0].item()!r}; the classes are "
-                    f"{listed(map(repr, classes.tolist()))}"
+                    f"{listed(map(repr, classes.tolist()))}. Correct the labels, or train without this file"
                 )
             self.report.warn(f"{problem}: counted as wrong")
         if same := int(np.isin(_fingerprints(rows.x), _fingerprints(training.x)).sum()):

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 
 import numpy as np
 import pyarrow as pa
@@ -19,7 +20,7 @@ from polyshare.data.report import Report, Unreadable, counted, listed
 from polyshare.data.table import Table
 
 MAX_CATEGORIES = 40  # per column, the most frequent
-_FEW = 12  # different whole numbers that are categories if texts are among them: 1, 2, 3+
+_FEW = 12  # different numbers that are categories if texts are among them: 1, 2, 3+
 _MEDIAN_OF = 10_000  # evenly spaced rows of a column without gaps
 _IDENTIFIER = re.compile(
     r"(?i:(.*[\W_])?id|identifier|obs|index|idx|row[\W_]?(names?|number|no)?|n[or]\.?|#)|.*[a-z]I[dD]"
@@ -37,17 +38,18 @@ def infer(
 
     with ThreadPoolExecutor(pa.cpu_count()) as pool:
         parsed = list(pool.map(read, range(len(names))))
+    orders = cache(lambda: _orders(tables, [name for name in names if has_dates(tables, name, options)], options))
     found: Encoding = []
     for name, columns in zip(names, parsed, strict=True):
         if is_numeric(tables, name, columns, options, report):
             found += _number(tables, name, columns, options, report, fill=fill, alone=len(names) == 1)
         elif name not in map(tables[0].find, options.categories) and has_dates(tables, name, options):
-            found += _date(tables, name, names, options, report)
+            found += _date(tables, name, orders, options, report)
         else:
             found += _categories(tables, name, options, report)
     if not found:
         reasons = [text for topic, text in report.lines if topic == "left out"]
-        why = f"left out: {'; '.join(reasons[-5:])}" if names else "it has only the target (--param separator=…)"
+        why = f"left out: {'; '.join(reasons[-5:])}"
         raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
     by_table = (dict(zip(names, columns, strict=True)) for columns in zip(*parsed, strict=True))
     fits = [one["column"] for one in found] == list(names)
@@ -75,11 +77,12 @@ def is_numeric(
         return False
     pairs = list(zip(tables, columns, strict=True))
     texts = words.count((table.columns[name].take(one.others) for table, one in pairs if len(one.others)), options)
-    are_codes = np.all(values == np.floor(values)) and len(np.unique(values)) <= _FEW and others * 50 > len(values)
+    are_steps = others >= 3 * len(texts) or np.all(values == np.floor(values))
+    are_codes = are_steps and len(np.unique(values)) <= _FEW and others * 50 > len(values)
     if not are_codes and (len(values) >= 9 * others or (len(texts) <= 5 and len(values) * 4 >= others)):
         return True
     where = next(table.where(one.others[0], name) for table, one in pairs if len(one.others))
-    if len(values) * 10 >= others:
+    if len(values) * 10 >= others and not any(one.unit for one in columns):
         report.warn(f"{where} is text, so the column's numbers are read as texts too (--param numbers={name})")
     return False
 
@@ -89,6 +92,8 @@ def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:
     absent = words.missing_values(options)
     heads = [table.columns[name].unique()[:50].to_pylist() for table in tables[:20]]
     sample = [text for head in heads for one in head if (text := str(one).strip()).lower() not in absent]
+    if all(re.fullmatch(r"\d{4}[-/]\d\d", text) and (int(text[2:4]) + 1) % 100 == int(text[5:]) for text in sample):
+        return False  # seasons, such as 2010-11
     return sum(dates.looks_like(text) and not text.isdecimal() for text in sample) * 2 > len(sample)
 
 
@@ -136,20 +141,23 @@ def _is_index(table: Table, name: str, columns: Sequence[Numbers]) -> bool:
     return all(len(np.unique(one.values)) >= 0.9 * len(one.values) for one in columns)
 
 
-def _date(tables: Sequence[Table], name: str, names: Sequence[str], options: Options, report: Report) -> Encoding:
-    def orders(columns: Sequence[str]) -> list[str]:
-        return dates.orders([dates.read(table.columns[column], options) for table in tables for column in columns])
-
+def _date(
+    tables: Sequence[Table], name: str, of_all_columns: Callable[[], list[str]], options: Options, report: Report
+) -> Encoding:
     if any(re.search(r"[1-9]\d?:\d\d", text) for text in tables[0].columns[name][:100].to_pylist() if text):
         report.add("left out", f"the time of day in column {name!r}")
-    fitting = orders([name])
-    if len(fitting) == 2:  # other columns of dates may show the order
-        fitting = orders([other for other in names if has_dates(tables, other, options)])
+    fitting = _orders(tables, [name], options)
+    if len(fitting) == 2:
+        fitting = of_all_columns()
     order = fitting[0] if len(fitting) == 1 else None
     days = joined([encoding.days_of(table, name, order, options) for table in tables])
     median = np.floor([np.nanmedian(days)])
     about = {"column": name, **({"order": order} if order else {})}
     return [{**about, "part": part, "missing": float(dates.part(median, part)[0])} for part in dates.PARTS]
+
+
+def _orders(tables: Sequence[Table], names: Sequence[str], options: Options) -> list[str]:
+    return dates.orders([dates.read(table.columns[name], options) for table in tables for name in names])
 
 
 def _categories(tables: Sequence[Table], name: str, options: Options, report: Report) -> Encoding:
@@ -165,7 +173,7 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         report.notice(f"column {name!r}: {merged} merged with another spelling (--param categories={name})")
     if len({words.fold(group[0]).rstrip(".,;") for group in groups}) < len(groups) and not stated:
         report.warn(f"column {name!r} has categories that differ only in letter case or in a final punctuation mark")
-    if any(TOTAL.fullmatch(text) and text.lower() not in ("average", "mean") for text in counts):
+    if any(TOTAL.fullmatch(text) for text in counts):
         report.warn(f"column {name!r} seems to mark rows of totals, which are used like other rows")
     groups.sort(key=lambda group: (-sum(counts[text] for text in group), group[0]))
     return [{"column": name, "equals": text} for text in sorted(group[0] for group in groups[:MAX_CATEGORIES])]

@@ -12,6 +12,7 @@ from polyshare.data import encoding, layout
 from polyshare.data.cells import numbers
 from polyshare.data.encoding import Encoding
 from polyshare.data.files import formats
+from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
@@ -28,16 +29,20 @@ class Tables:
     def __init__(self, splits: layout.Splits, everything: Sequence[Source], options: Options, report: Report) -> None:
         self.options, self.report = options, report
         self._best = min(map(layout.rank, splits["train"]))
-        training = self._same_columns(self._read(splits["train"], [options.target] if options.target else []))
+        named = [options.target] if options.target and not options.target.isdecimal() else []
+        training = self._same_columns(self._read(splits["train"], Expected(named)))
         first = training[0]
-        self.columns = list(first.columns)
+        self.columns, self.has_header = list(first.columns), first.has_header
+        if len(self.columns) == 1:
+            raise Unreadable(f"{first.file} has only one column: name its separator with --param separator=…")
+        expected = Expected(self.columns) if self.has_header else Expected(bare=True)
         self.decimal = options.decimal or ("," if numbers.decimal_mark(first) == "," else None)
         for name in (*options.drop, *options.numbers, *options.categories):
             first.need(name)
         dropped = set(map(first.need, options.drop))
         usable = [name for name in self.columns if name not in dropped]
         self.options = replace(options, trained_decimal=self.decimal)
-        others = {split: self._read(files, self.columns) for split, files in splits.items() if split != "train"}
+        others = {split: self._read(files, expected) for split, files in splits.items() if split != "train"}
         tests = [table for _, table in others.get("test", [])]
         name, self.reason = self._target(first, usable, tests, everything)
         self.target = Target.infer(training, name, self.options, report)
@@ -70,7 +75,7 @@ class Tables:
             self._check(tables, rows[split], used, finite=fill)
         return used, rows
 
-    def _read(self, files: Sequence[Source], expected: Sequence[str]) -> list[tuple[bool, Table]]:
+    def _read(self, files: Sequence[Source], expected: Expected) -> list[tuple[bool, Table]]:
         """Each table, and whether it must be usable. Beside CSV files, a .txt or .json file can be anything."""
         found = []
         for source in files:
@@ -118,7 +123,7 @@ class Tables:
         for source in everything:
             if tests and source.stem.endswith("submission"):  # Kaggle's example of an answer
                 with suppress(Unreadable):
-                    answer = formats.read(source, Options(), Report(), usable, most=10)
+                    answer = formats.read(source, Options(), Report(), most=10)
                     asked = [name for name in usable if answer.find(name) and not tests[0].find(name)]
                     if len(asked) == 1:
                         return asked[0], f"as in {source.name}"

@@ -29,7 +29,9 @@ class Target:
     @classmethod
     def infer(cls, tables: Sequence[Table], name: str, options: Options, report: Report) -> Target:
         columns = [numbers.read(table, name, options) for table in tables]
-        if inference.is_numeric(tables, name, columns, options, report):
+        if inference.is_numeric(tables, name, columns, options, report) and not _are_names(
+            tables, name, columns, options
+        ):
             if all(np.isnan(one.values).all() for one in columns):
                 raise Unreadable(f"the target {name!r} of {tables[0].file} has no values: {_ADVICE}")
             return cls(name, None, next((one.unit for one in columns if one.unit), ""))
@@ -65,8 +67,11 @@ class Target:
         rows = np.flatnonzero(missing)
         if not len(rows):
             return table, labels
-        advice = "" if self.classes is None else " (--param missing=WORDS)"
-        report.add("left out", f"{counted(len(rows), 'row')} without {name!r}; first in {table.where(rows[0])}{advice}")
+        text = f"{counted(len(rows), 'row')} without {name!r}; first in {table.where(rows[0])}"
+        report.add("left out", text)
+        if len(rows) * 10 > len(table):
+            advice = "" if self.classes is None else ". If a word such as NA is a class, use --param missing="
+            report.warn(f"{len(rows) / len(table):.0%} of the rows of {table.file} have no {name!r}{advice}")
         return table.without(rows), labels[~missing]
 
 
@@ -86,6 +91,16 @@ def typed(labels: np.ndarray, *, classifies: bool) -> np.ndarray:
     if not classifies:
         return labels
     return labels.astype(np.int64) if _are_whole(labels) else np.array([str(one) for one in labels.tolist()])
+
+
+def _are_names(tables: Sequence[Table], name: str, columns: Sequence[numbers.Numbers], options: Options) -> bool:
+    """Whether few labels only resemble numbers: 3G, 4G, 5G; or None, 1, 2."""
+    values = inference.joined([one.values for one in columns])
+    has_unit, gaps = any(one.unit for one in columns), np.isnan(values)
+    if name in map(tables[0].find, options.numbers) or not (has_unit or gaps.any()) or not has_classes(values[~gaps]):
+        return False
+    counts = words.count((table.columns[name] for table in tables), options)
+    return has_unit or (counts["None"] + counts["none"]) * 10 > len(values)
 
 
 def _are_whole(labels: np.ndarray) -> bool:
