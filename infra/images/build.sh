@@ -46,6 +46,7 @@ if [ $target = functions ]; then
   find "$context/app" -type d \( -name tests -o -name test -o -name SelfTest \) -prune -exec rm -rf {} +
   find "$context/app" \( -name '*.pyi' -o -name '*.c' -o -name '*.h' -o -name '*.pyx' -o -name '*.pxd' \) -delete
   rm -rf "$context/app/kubernetes/aio"  # the asynchronous client, as large as the one in use
+  rm -rf "$context"/app/pyarrow/*flight*  # Arrow's network protocol
   # Remove botocore's data for unused AWS services, which saves 27 MB.
   find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
 fi
