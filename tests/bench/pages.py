@@ -32,8 +32,8 @@ def run() -> list[Row]:
             "a search that finds nothing": ["/?q=nothing-has-this-name"],
             "an asset": [f"/assets/{first.id}"],
         }
-        times = asyncio.run(_browse(link, pages))
-    return [
+        cold, times = asyncio.run(_browse(link, pages))
+    return [row("the first page with a preview after a start, s", cold, None, "reported")] + [
         row(
             f"{what} of {ASSETS:,} assets, for {PEOPLE} people at once: 95% within, s",
             percentile(found, 0.95),
@@ -58,12 +58,13 @@ def fill(running: Stack, like: str) -> None:
     engine.dispose()
 
 
-async def _browse(link: str, pages: dict[str, list[str]]) -> dict[str, list[float]]:
+async def _browse(link: str, pages: dict[str, list[str]]) -> tuple[float, dict[str, list[float]]]:
     times: dict[str, list[float]] = {what: [] for what in pages}
     end = time.monotonic() + SECONDS
     async with httpx.AsyncClient(follow_redirects=True, timeout=60) as client:
         home, _, code = link.partition("/sign-in?code=")
         (await client.post(f"{home}/session", data={"code": unquote(code)})).raise_for_status()
+        first = await client.get(home + pages["an asset"][0], headers={"accept": "text/html"})
 
         async def person(seed: int) -> None:
             chance = random.Random(seed)
@@ -77,4 +78,4 @@ async def _browse(link: str, pages: dict[str, list[str]]) -> dict[str, list[floa
                 await asyncio.sleep(chance.uniform(*PAUSE))
 
         await asyncio.gather(*map(person, range(PEOPLE)))
-    return times
+    return first.raise_for_status().elapsed.total_seconds(), times

@@ -1,7 +1,6 @@
-"""`python -m polyshare.data.preview FILE`: the first rows of a table for the page, within limits on time and memory.
+"""`python -m polyshare.data.preview`: the first rows of tables for the page, within limits on time and memory.
 
-Standard input has JSON with the file's `name`, whether it is `partial`, and the `rules` of a model or null. The answer
-is the JSON of web.pages.tables.Excerpt.
+Each line of standard input has the arguments of `excerpt` as JSON, and is answered with a web.pages.tables.Excerpt.
 """
 
 from __future__ import annotations
@@ -9,6 +8,7 @@ from __future__ import annotations
 import json
 import math
 import resource
+import signal
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -26,10 +26,10 @@ _ROWS, _COLUMNS, _CELL = 8, 20, 60
 _CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
 
 
-def excerpt(path: Path, name: str, partial: bool, rules: dict[str, Any] | None) -> dict[str, Any]:
+def excerpt(path: str, name: str, partial: bool, rules: dict[str, Any] | None) -> dict[str, Any]:
     """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
     report = Report()
-    splits = layout.tables(sources.find(path, name), Report())
+    splits = layout.tables(sources.find(Path(path), name), Report())
     files = splits.get("train") or splits.get("test")
     if not files:
         return {"file": ""}
@@ -66,19 +66,16 @@ def _pandas(source: sources.Source, table: Table) -> str:
 
 
 def main() -> None:
-    for kind, limit in (
-        (resource.RLIMIT_CPU, _CPU_SECONDS),
-        (resource.RLIMIT_DATA, _MEMORY),
-        (resource.RLIMIT_CORE, 0),
-    ):
+    for kind, limit in ((resource.RLIMIT_DATA, _MEMORY), (resource.RLIMIT_CORE, 0)):
         hard = resource.getrlimit(kind)[1]
         resource.setrlimit(kind, (limit if hard == resource.RLIM_INFINITY else min(limit, hard), hard))
-    request = json.load(sys.stdin.buffer)
-    try:
-        found = excerpt(Path(sys.argv[1]), **request)
-    except Unreadable as error:
-        found = {"file": request["name"], "notices": [f"warning: {error}"]}
-    print(json.dumps(found))
+    for request in map(json.loads, sys.stdin.buffer):
+        signal.setitimer(signal.ITIMER_PROF, _CPU_SECONDS)  # its signal ends the process
+        try:
+            found = excerpt(**request)
+        except Unreadable as error:
+            found = {"file": request["name"], "notices": [f"warning: {error}"]}
+        print(json.dumps(found), flush=True)
 
 
 if __name__ == "__main__":

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import importlib.util
 import os
+import select
 import subprocess
 import sys
 import tempfile
 import threading
 from collections.abc import Mapping
+from contextlib import suppress
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -59,8 +63,8 @@ def excerpt(
     path, limit = source.name, LARGEST_WHOLE if source.suffix in _WHOLE else BEGINNING
     if source.suffix in _WHOLE and sizes[path] > limit:
         return Excerpt(path, notices=[f"notice: {source.suffix} files over {limit >> 20} MiB have no preview"])
-    request = msgspec.json.encode({"name": path, "partial": sizes[path] > limit, "rules": rules})
-    key = document.address, sha256(request).digest()
+    request = {"name": path, "partial": sizes[path] > limit, "rules": rules}
+    key = document.address, sha256(msgspec.json.encode(request)).digest()
     found = _known.get(key)
     if found is None and _reading.acquire(timeout=_SECONDS):
         try:
@@ -68,7 +72,7 @@ def excerpt(
             _known[key] = found
             if len(_known) > _KEPT:
                 del _known[next(iter(_known))]
-        except subprocess.TimeoutExpired:
+        except TimeoutError:
             pass
         finally:
             _reading.release()
@@ -83,15 +87,34 @@ def _first(sizes: Mapping[str, int], *, is_dataset: bool) -> Source | None:
     return min(splits.get("train") or splits.get("test") or archives, key=layout.rank, default=None)
 
 
-def _read(path: str, data: bytes, request: bytes) -> Excerpt:
-    environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _ENVIRON
-    with tempfile.NamedTemporaryFile(prefix="polyshare-preview-") as file:
+def _read(path: str, data: bytes, request: Mapping[str, Any]) -> Excerpt:
+    if importlib.util.find_spec("pyarrow") is None:
+        return Excerpt(path, notices=["notice: for previews, install polyshare with its extra 'tables'"])
+    if _child().poll() is not None:
+        _child.cache_clear()
+    child, is_late = _child(), False
+    assert child.stdin is not None
+    assert child.stdout is not None
+    with tempfile.NamedTemporaryFile(prefix="polyshare-preview-") as file, suppress(BrokenPipeError):
         file.write(data)
         file.flush()
-        command = [sys.executable, "-P", "-m", "polyshare.data.preview", file.name]
-        done = subprocess.run(command, input=request, env=environ, capture_output=True, timeout=_SECONDS, check=False)
-    if b"ModuleNotFoundError" in done.stderr:
-        return Excerpt(path, notices=["notice: for previews, install polyshare with its extra 'tables'"])
-    if done.returncode:
-        return Excerpt(path, notices=["notice: this file can't be read within the time and memory of a preview"])
-    return decoding.decode(done.stdout, Excerpt)
+        child.stdin.write(msgspec.json.encode({**request, "path": file.name}) + b"\n")
+        child.stdin.flush()
+        answered = select.poll()
+        answered.register(child.stdout, select.POLLIN)
+        is_late = not answered.poll(_SECONDS * 1000)
+        if not is_late and (answer := child.stdout.readline()):
+            return decoding.decode(answer, Excerpt)
+    child.kill()
+    child.communicate()
+    if is_late:
+        raise TimeoutError
+    return Excerpt(path, notices=["notice: this file can't be read within the time and memory of a preview"])
+
+
+@cache
+def _child() -> subprocess.Popen[bytes]:
+    """It stays, because its start takes far longer than a preview. It ends when its input is closed."""
+    environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _ENVIRON
+    command, pipe = [sys.executable, "-P", "-m", "polyshare.data.preview"], subprocess.PIPE
+    return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, env=environ)
