@@ -24,6 +24,11 @@ class Layout:
         return cls(Path(chosen).expanduser().absolute())
 
     @property
+    def format(self) -> Path:
+        """The marker that states the format of the folder."""
+        return self.data / "format.json"
+
+    @property
     def lock(self) -> Path:
         """Locked by the running supervisor; contains its process id."""
         return self.data / "lock"
