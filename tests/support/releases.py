@@ -1,0 +1,46 @@
+"""Earlier releases, taken from the git history and run with this checkout's Python packages."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+
+from tests.support.paths import ROOT
+
+RELEASES = {  # the commit that released each format
+    1: "298dfcf2e5e770ffd55c2377dba8984285aa3f9f",
+    2: "2ee372d9c5afbdbc438b8173f1ac55e6842118b3",
+}
+
+
+def checkout(commit: str) -> Path:
+    """The files of a commit, in .make/releases."""
+    folder = ROOT / ".make" / "releases" / commit[:7]
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not folder.exists():
+            archive = _archive(commit)
+            draft = Path(tempfile.mkdtemp(dir=folder.parent))
+            subprocess.run(["tar", "-x", "-C", draft], input=archive, timeout=120, check=True)
+            draft.rename(folder)
+    return folder
+
+
+def environ(commit: str) -> dict[str, str]:
+    """Variables that make `python` and `polyshare` run a release: `Machine(home, **environ(RELEASES[2]))`."""
+    folder = checkout(commit)
+    return {"PYTHONPATH": f"{folder / 'shared'}{os.pathsep}{folder}"}
+
+
+def _archive(commit: str) -> bytes:
+    done = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True, timeout=120, check=False)
+    if done.returncode:
+        raise RuntimeError(
+            f"the git history has no release {commit[:7]} ({done.stderr.decode().strip()}):"
+            " use a full clone, or run git fetch --unshallow"
+        )
+    return done.stdout
