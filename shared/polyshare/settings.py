@@ -72,6 +72,7 @@ class Settings:
     job_limits: Mapping[str, Any] = field(default_factory=dict)  # of trainings that don't ask: {"cpus": 2, "gpus": 1}
     job_maxima: Mapping[str, Any] = field(default_factory=dict)  # that a job can ask for, by the same names
     organisation_maxima: Mapping[str, Any] = field(default_factory=dict)  # running at a time: {"jobs": 4, "gpus": 2}
+    sweep_seconds: float = 2.0  # between two sweeps of the embedded stack
     most_upload_bytes: int = 5 * 1024**4
 
     @property
@@ -108,6 +109,8 @@ def _value(name: str, kind: Any, value: Any) -> Any:
     try:
         if kind == "int":
             return int(value)
+        if kind == "float":
+            return float(value)
         if kind.startswith("Mapping"):
             return json.loads(value) if isinstance(value, str) else dict(value)
     except (TypeError, ValueError) as error:

@@ -124,7 +124,8 @@ def test_original_client_can_train_and_verify_a_model(client: Client) -> None:
     assert described["contract"] == started.json["contract"]
     assert described["params"] == {"trees": 3}
     assert described["model_params"]["developer_id"] == "dora"
-    assert described["model_params"]["train_image"] == f"oci:{IMAGE}"
+    assert described["model_params"]["train_image"] == described["train_image"] == f"oci:{IMAGE}"
+    assert described["dataset_id"] == described["data_params"]["dataset_id"]
     archive = client.call("GET", f"/model/{model}", caller=READER)
     assert archive.headers["content-type"] == "application/x-tar"
     assert int(archive.headers["content-length"]) == len(archive.body)
@@ -348,6 +349,8 @@ def test_contract_request_returns_the_registered_contract(client: Client) -> Non
     first = client.call("POST", "/contract/dataset", {"dataset_id": dataset}).json
     assert first == client.call("POST", "/contract/dataset", {"id": dataset}).json
     assert first["anchored"]
+    read = client.call("GET", f"/contract/dataset/{first['address']}").json
+    assert read.items() >= read["contract"].items()
     assert client.call("GET", f"/contract/dataset/{first['contract_address']}").json["contract"]["id"] == dataset
     assert client.call("GET", f"/contract/model/{first['contract_address']}").problem == "not-found"
     assert client.call("POST", "/contract/model", {"id": dataset}).problem == "not-found"

@@ -135,8 +135,11 @@ def describe(ports: Ports, caller: Caller, model: str) -> mlaas.ModelDescription
     row = _readable(ports, caller, model, Kind.MODEL, Kind.IMPORTED_MODEL)
     document = _document(ports, caller, row)
     listed = _content(document) if document is not None else []
+    registration = _registration(row, document)
     return mlaas.ModelDescription(
-        **_registration(row, document),
+        **registration,
+        dataset_id=registration["data_params"].dataset_id or None,
+        train_image=registration["model_params"].train_image or None,
         model_id=row.id,
         type=type_of(row),
         state=row.state,
@@ -225,7 +228,7 @@ def contract_of(ports: Ports, caller: Caller, type: str, body: mlaas.FindContrac
     row = _readable(ports, caller, named[0], kind_of(type)) if named else _registered_with(ports, caller, type, body)
     if row.address is None:
         raise Conflict(f"{row.id} has no contract yet: upload its files or start its training first")
-    return mlaas.ContractFound(type_of(row), row.id, row.address, row.anchored is not None)
+    return mlaas.ContractFound(type_of(row), row.id, row.address, row.address, row.anchored is not None)
 
 
 def _registered_with(ports: Ports, caller: Caller, type: str, body: mlaas.FindContract) -> Asset:
@@ -265,7 +268,8 @@ def read_contract(ports: Ports, caller: Caller, type: str, address: str) -> mlaa
     """Raises NotFound, Erased, and Unavailable when the node does not answer."""
     row = at_address(ports, caller, address, type)
     registration = _registration(row, _document(ports, caller, row))
-    return mlaas.ContractDescription(**registration, contract=contract(ports, caller, row.id))
+    state = contract(ports, caller, row.id)
+    return mlaas.ContractDescription(**registration, **msgspec.structs.asdict(state), contract=state)
 
 
 def at_address(ports: Ports, caller: Caller, address: str, type: str | None = None) -> Asset:

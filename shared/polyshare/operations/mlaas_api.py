@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, defstruct, structs
 
 from polyshare.api import ContractState, Request
 
@@ -84,6 +84,8 @@ class ModelDescription(Registration, kw_only=True):
     model_id: str
     type: Type
     state: str
+    dataset_id: str | None
+    train_image: str | None
     params: dict[str, Any]
     contract: str | None
     anchored: bool
@@ -113,11 +115,19 @@ class ContractFound(Struct):
     type: Type
     id: str
     contract_address: str
+    address: str
+    """The same as contract_address."""
     anchored: bool
 
 
-class ContractDescription(Registration, kw_only=True):
-    """How an asset was registered, and its contract's state on the ledger."""
+# A struct can't have two bases with fields.
+_Both: Any = defstruct(
+    "_Both", [(f.name, f.type) for f in structs.fields(Registration)], bases=(ContractState,), kw_only=True
+)
+
+
+class ContractDescription(_Both):  # type: ignore[misc]
+    """How an asset was registered, and its contract's state on the ledger, which `contract` repeats."""
 
     contract: ContractState
 

@@ -74,7 +74,8 @@ def digest_of(reference: str) -> bytes:
 def environment_folder(name: str) -> Path:
     """The folder of `uv:<name>`: <name> or trainer-<name> in shared/environments. Raises NotFound."""
     if _NAME.fullmatch(name):
-        for folder in (_root() / name, _root() / f"trainer-{name}"):
+        renamed = re.sub("^verify", "gate", name)  # its name in format 1
+        for folder in (_root() / renamed, _root() / f"trainer-{name}"):
             if (folder / LOCK).is_file():
                 return folder
     known = ", ".join(f"uv:{known}" for known in names() if not known.startswith(("gate", "translator")))

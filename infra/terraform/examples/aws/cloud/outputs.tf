@@ -8,6 +8,11 @@ output "images" {
   value       = trimsuffix(aws_ecr_repository.this["functions"].repository_url, "/functions")
 }
 
+output "repositories" {
+  description = "URL of each image repository, by name."
+  value       = { for name, repository in aws_ecr_repository.this : name => repository.repository_url }
+}
+
 output "secrets" {
   description = "Sources for the Secrets of the workloads: the secret with the database password, and the IAM user for the SQS source."
   value = {

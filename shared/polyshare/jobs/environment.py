@@ -1,0 +1,13 @@
+"""The name of polyshare.sandbox.environment in programs for 298dfcf."""
+
+from polyshare.sandbox.environment import (
+    digest_of,
+    environment_folder,
+    folder_digest,
+    machine_class,
+    names,
+    prepare,
+    resolve,
+)
+
+__all__ = ["digest_of", "environment_folder", "folder_digest", "machine_class", "names", "prepare", "resolve"]
