@@ -26,6 +26,7 @@ def checkout(commit: str) -> Path:
             archive = _archive(commit)
             draft = Path(tempfile.mkdtemp(dir=folder.parent))
             subprocess.run(["tar", "-x", "-C", draft], input=archive, timeout=120, check=True)
+            _use_normal_priority(draft)
             draft.rename(folder)
     return folder
 
@@ -34,6 +35,12 @@ def environ(commit: str) -> dict[str, str]:
     """Variables that make `python` and `polyshare` run a release: `Machine(home, **environ(RELEASES[2]))`."""
     folder = checkout(commit)
     return {"PYTHONPATH": f"{folder / 'shared'}{os.pathsep}{folder}"}
+
+
+def _use_normal_priority(folder: Path) -> None:
+    """The only change to a release: the first two run jobs at nice 19, where they starve beside other tests."""
+    path = folder / "shared/polyshare/sandbox/bubblewrap.py"
+    path.write_text(path.read_text().replace('_OUTSIDE, "19",', '_OUTSIDE, "0",'))
 
 
 def _archive(commit: str) -> bytes:
