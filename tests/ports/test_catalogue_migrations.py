@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +16,8 @@ from alembic.script import ScriptDirectory
 
 from polyshare.catalogue import Catalogue, engine, migrate, tables
 from polyshare.errors import Conflict, Misconfigured, Unavailable
+from polyshare.stack.formats import FORMAT
+from tests.support import releases
 from tests.support.postgres_server import MakeDatabase
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
@@ -61,6 +64,25 @@ def test_migrations_produce_the_same_schema_as_create_all(empty_database: MakeDa
     create(made)
     assert schema(migrated) == schema(made)
     assert migrate.upgrade(made) == (tables.REVISION, tables.REVISION)
+
+
+@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+def test_database_of_a_release_migrates_to_the_same_schema(number: int, empty_database: MakeDatabase) -> None:
+    released, made = empty_database(), empty_database()
+    command = [sys.executable, "-m", "polyshare.catalogue", "upgrade", "--database", released]
+    subprocess.run(command, env=releases.environ(releases.RELEASES[number]), timeout=120, check=True)
+    before, after = migrate.upgrade(released)
+    create(made)
+    assert schema(released) == schema(made)
+    assert before == after or number < FORMAT, "a migration needs a new format, so that `up` saves the database first"
+
+
+def test_migrations_are_frozen_and_named_after_their_format() -> None:
+    for script in ScriptDirectory(str(FOLDER)).walk_revisions():
+        assert not re.search(r"(from|import) polyshare", Path(script.path).read_text())
+        if script.down_revision is not None:
+            assert re.fullmatch(r"\d{4}", script.revision)
+            assert max("0300", str(script.down_revision)) < script.revision <= f"{FORMAT:02}99"
 
 
 def test_schema_revision_is_the_newest_migration() -> None:
