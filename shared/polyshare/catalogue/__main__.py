@@ -49,9 +49,11 @@ def _rebuild(database: str) -> str:
     from dataclasses import replace
 
     from polyshare.bootstrap import build
+    from polyshare.catalogue.migrate import check
     from polyshare.operations.rebuild import rebuild
     from polyshare.settings import Settings
 
+    check(database)
     ports = build(replace(Settings.read({**os.environ, "POLYSHARE_DATABASE": database}), database=database))
     try:
         found = rebuild(ports)

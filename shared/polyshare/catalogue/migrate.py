@@ -12,15 +12,17 @@ from polyshare.catalogue.engine import make_engine, purpose
 from polyshare.catalogue.tables import REVISION
 from polyshare.errors import Conflict, Unavailable
 
+_SCRIPTS = Path(__file__).with_name("migrations")
 _LOCK = 0x706F6C7973686172  # number of PostgreSQL's advisory lock: "polyshar"
 _LOCK_SECONDS = 600.0  # maximum wait for a concurrent migration
+_FORMAT_1 = ("0001", "0002", "0003", "0004", "0005", "0006", "0007")
 
 
 def upgrade(url: str) -> tuple[str | None, str]:
     """Migrate a database to the newest revision; returns the revisions before and after. Safe to run concurrently.
 
     Raises Unavailable if the database does not answer or a concurrent migration takes too long, Conflict if the
-    database belongs to a newer release.
+    database has format 1 or belongs to a newer release.
     """
     engine = make_engine(url, pool=2, statement_seconds=0)
     try:
@@ -37,29 +39,53 @@ def upgrade(url: str) -> tuple[str | None, str]:
         engine.dispose()
 
 
+def check(url: str) -> str | None:
+    """The revision of a database that `upgrade` accepts. Changes nothing, and raises as `upgrade` does."""
+    engine = make_engine(url, pool=1)
+    try:
+        with engine.connect() as connection:
+            return _known_revision(connection)
+    except DatabaseError as error:
+        raise Unavailable(f"the database could not be read: {error.orig}") from error
+    finally:
+        engine.dispose()
+
+
 def _upgrade(connection: sa.Connection) -> str | None:
     from alembic import command
     from alembic.config import Config
-    from alembic.script import ScriptDirectory
 
     config = Config()
-    config.set_main_option("script_location", str(Path(__file__).with_name("migrations")))
+    config.set_main_option("script_location", str(_SCRIPTS))
     config.set_main_option("path_separator", "os")
     config.attributes["connection"] = connection
-    known = {script.revision for script in ScriptDirectory.from_config(config).walk_revisions()}
-    before = revision_of(connection)
+    before = _known_revision(connection)
     connection.rollback()  # ends the transaction of the query
-    if before is not None and before not in known:
-        raise Conflict(f"the database is at revision {before}, which this release does not know: run the newer release")
     command.upgrade(config, REVISION)
     return before
 
 
 def revision_of(connection: sa.Connection) -> str | None:
-    """The revision of a database; None if it has no tables yet."""
+    """The revision of a database; None if it has no tables yet. Raises Conflict if it has format 1."""
     if not sa.inspect(connection).has_table("alembic_version"):
         return None
     found: str | None = connection.scalar(sa.text("SELECT version_num FROM alembic_version"))
+    if found in _FORMAT_1 and not sa.inspect(connection).has_table("field_values"):  # format 2 has a 0001 too
+        raise Conflict("the database belongs to a registry of format 1: convert that with polyshare upgrade")
+    return found
+
+
+def _known_revision(connection: sa.Connection) -> str | None:
+    found = revision_of(connection)
+    if found is None or found == REVISION:
+        return found
+    from alembic.script import ScriptDirectory
+
+    if found not in {script.revision for script in ScriptDirectory(str(_SCRIPTS)).walk_revisions()}:
+        raise Conflict(
+            f"the database is at revision {found}, and this release knows revisions up to {REVISION}:"
+            " install the release that last migrated it"
+        )
     return found
 
 

@@ -10,7 +10,7 @@ from pathlib import PurePosixPath
 from typing import Any
 from urllib.parse import urlsplit
 
-from polyshare.errors import NotFound, PolyshareError
+from polyshare.errors import Conflict, NotFound, PolyshareError
 from polyshare.jobs.argo.kubernetes import SECRETS, KubernetesApi, Object
 from polyshare.settings import Settings
 from polyshare.stack.doctor import Finding
@@ -48,6 +48,9 @@ def database(seen: Seen) -> Iterator[Finding]:
         except sa.exc.DBAPIError as error:
             mend = "check that the server runs, its log, and the password in its Secret"
             yield Finding("database", False, str(error.orig).strip(), mend)
+            return
+        except Conflict as error:
+            yield Finding("database", False, error.message, "see docs/upgrade.md")
             return
         finally:
             engine.dispose()
