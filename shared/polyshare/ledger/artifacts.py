@@ -1,4 +1,7 @@
-"""Loads the compiled contracts, which are generated from contracts/src and committed in this package."""
+"""Loads the compiled contracts, which are generated from contracts/src and committed in this package.
+
+New ledgers get those in `contracts/`. Deployed contracts never change, so each subfolder keeps the set of a release.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from importlib import resources
+from importlib.resources.abc import Traversable
 from typing import Any
 
 from polyshare.domain.assets import Kind
@@ -33,7 +37,22 @@ class Artifact:
 @cache
 def load(name: str) -> Artifact:
     """Read the artifact of a contract by its name."""
-    document = json.loads(resources.files("polyshare.ledger").joinpath("contracts", f"{name}.json").read_bytes())
+    return _read(resources.files("polyshare.ledger") / "contracts" / f"{name}.json")
+
+
+def is_known(code: bytes, name: str, address: bytes, registry: bytes) -> bool:
+    """Whether the code at `address` is the contract `name` of this release or an earlier one, byte for byte."""
+    return any(code == _deployed(artifact, address, registry) for artifact in (load(name), *_released(name)))
+
+
+@cache
+def _released(name: str) -> tuple[Artifact, ...]:
+    files = (folder / f"{name}.json" for folder in (resources.files("polyshare.ledger") / "contracts").iterdir())
+    return tuple(_read(file) for file in files if file.is_file())
+
+
+def _read(file: Traversable) -> Artifact:
+    document = json.loads(file.read_bytes())
     references = document.get("immutableReferences") or {}
     return Artifact(
         abi=document["abi"],
@@ -44,9 +63,8 @@ def load(name: str) -> Artifact:
     )
 
 
-def expected_code(name: str, address: bytes, registry: bytes) -> bytes:
+def _deployed(artifact: Artifact, address: bytes, registry: bytes) -> bytes:
     """The code of a contract deployed at `address`: Asset.sol has two immutables, the registry and its own address."""
-    artifact = load(name)
     code = bytearray(artifact.runtime)
     for value, places in zip((registry, address), artifact.immutables, strict=False):
         for start in places:

@@ -187,12 +187,12 @@ def _created_by(rpc: Rpc, account: bytes) -> dict[bytes, bytes]:
 
 
 def _find(name: str, created: dict[bytes, bytes], registry: bytes) -> bytes | None:
-    return next((a for a, code in created.items() if code == artifacts.expected_code(name, a, registry)), None)
+    return next((a for a, code in created.items() if artifacts.is_known(code, name, a, registry)), None)
 
 
 def _check_code(rpc: Rpc, name: str, address: bytes, registry: bytes) -> None:
     code = octets(rpc.call("eth_getCode", hexadecimal(address), "latest"))
-    if code != artifacts.expected_code(name, address, registry):
+    if not artifacts.is_known(code, name, address, registry):
         found = "there is other code" if code else "there is no code"
         raise Mismatch(
             f"{found} at {hexadecimal(address)}, where {name} should be: check the trust root, and use the polyshare "

@@ -47,7 +47,7 @@ def registry_state(rpc: Rpc, registry: bytes) -> RegistryState:
 
 
 def check_trust_root(url: str, trust_root: TrustRoot) -> None:
-    """Check the chain id, and the code of registry and definitions against this release. Raises Mismatch."""
+    """Check the chain id, and the code of registry and definitions against the known contracts. Raises Mismatch."""
     with Nodes(url) as rpc:
         check_contracts(rpc, trust_root)
 
@@ -65,8 +65,8 @@ def check_contracts(rpc: Rpc, trust_root: TrustRoot) -> None:
     if int(chain, 16) != trust_root.chain_id:
         raise Mismatch(f"the node at {rpc.url} is on chain {int(chain, 16)}, not {trust_root.chain_id}")
     for (name, address), code in zip(names.items(), codes, strict=True):
-        if octets(code) != artifacts.expected_code(name, address, trust_root.registry):
-            found = "differs from the contract of this polyshare release" if octets(code) else "is missing"
+        if not artifacts.is_known(octets(code), name, address, trust_root.registry):
+            found = "differs from the contracts that this polyshare release knows" if octets(code) else "is missing"
             raise Mismatch(f"the code of {name} at {hexadecimal(address)} {found}: check the trust root and the node")
     function = selector("definitionOf(uint8)")
     answers = rpc.batch([_eth_call(trust_root.registry, function + _word(kind)) for kind in trust_root.definitions])
