@@ -26,6 +26,7 @@ from polyshare.ports import Bucket, Listed, Store
 from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded import Stack, check_embedded, hold, holder
+from polyshare.stack.formats import FORMAT, check_format, format_of, write_format
 from polyshare.stack.layout import Layout
 from polyshare.stack.rebuild import rebuild_database
 from polyshare.store.inbox import StoreInbox
@@ -41,6 +42,7 @@ def back_up(layout: Layout, folder: Path, *, say: Say) -> dict[str, int]:
     """Copy a registry to a folder, which is readable only by its owner; returns the number of objects and new bytes."""
     if not layout.trust_root.exists():
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
+    check_format(layout)
     check_embedded(layout)
     os.umask(0o077)
     folder.mkdir(parents=True, exist_ok=True)
@@ -54,6 +56,7 @@ def back_up(layout: Layout, folder: Path, *, say: Say) -> dict[str, int]:
                 shutil.copytree(layout.data / name, kept.data / name, dirs_exist_ok=True)
         if (sources := layout.environments / "sources").exists():  # which unfinished jobs and old models name
             shutil.copytree(sources, kept.data / "environments" / "sources", dirs_exist_ok=True)
+        write_format(kept, format_of(layout) or FORMAT)
         with closing(sqlite3.connect(layout.database)) as source, closing(sqlite3.connect(kept.database)) as target:
             source.backup(target)
         # The journal first: an asset that is registered meanwhile must not be in it without its files.
@@ -69,6 +72,7 @@ def restore(folder: Path, layout: Layout, *, say: Say) -> dict[str, int]:
     kept = Layout(folder / "registry")
     if not kept.trust_root.exists():
         raise Invalid(f"{folder} is not a complete backup")
+    check_format(kept)
     draft = Layout(layout.data / ".restoring")  # inside, because the data folder can be a disk of its own
     if layout.data.exists() and set(layout.data.iterdir()) - {draft.data}:
         raise Conflict(f"{layout.data} is not empty: restore into another folder with --data")

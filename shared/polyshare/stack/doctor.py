@@ -17,6 +17,7 @@ from sqlalchemy.exc import SQLAlchemyError
 from polyshare.errors import PolyshareError
 from polyshare.stack import listening, weed
 from polyshare.stack.embedded import holder
+from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
 
 _ENOUGH_SPACE = 2 * 1024**3  # bytes
@@ -196,6 +197,11 @@ def _clock(layout: Layout) -> Iterator[Finding]:
 def _database(layout: Layout) -> Iterator[Finding]:
     from polyshare.catalogue.engine import make_engine
 
+    try:
+        check_format(layout)
+    except PolyshareError as error:
+        yield Finding("format", False, error.message, "see docs/upgrade.md")
+        return
     settings = read_json(layout.settings) or {}
     is_own = "database" in settings.get("own", ())
     if not is_own and not layout.database.exists():

@@ -27,6 +27,7 @@ from polyshare.ledger.rpc import Rpc
 from polyshare.settings import Settings
 from polyshare.stack import caddy, listening, weed
 from polyshare.stack.caddy import Address
+from polyshare.stack.formats import write_format
 from polyshare.stack.issuer import issuer_url
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
@@ -97,11 +98,11 @@ class Stack:
                 f"the database {self.layout.database} is missing: restore it with"
                 f" polyshare rebuild --data {self.layout.data}"
             )
-        servers = self._prepare()
         if "database" in self._chosen or self.layout.trust_root.exists():
-            from polyshare.catalogue.migrate import upgrade
+            from polyshare.stack.migration import migrate
 
-            upgrade(database)
+            migrate(self.layout, database, say=self.say)
+        servers = self._prepare()
         if self.layout.trust_root.exists():  # all settings are known, so all services can start at once
             self._write_settings()
             self.supervisor.start(*servers, self._functions(), self._runner())
@@ -273,6 +274,7 @@ class Stack:
             raise Unavailable(f"the contracts could not be deployed: {done.stderr.strip()[-2000:]}")
         if "database" not in self._chosen:
             self.layout.database.touch(mode=0o600)
+        write_format(self.layout)
         write_json(self.layout.trust_root, json.loads(done.stdout))
 
     def _functions(self) -> Service:

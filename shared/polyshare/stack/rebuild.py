@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from polyshare.errors import Unavailable
 from polyshare.stack import listening
 from polyshare.stack.embedded import Stack, hold
+from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
     from polyshare.settings import Settings
 
 _PATIENCE = 60.0  # seconds: after a crash, the store accepts requests before it has loaded its data
+_SHARED_COLUMNS = (
+    "SELECT name FROM pragma_table_info(:table, 'main') INTERSECT SELECT name FROM pragma_table_info(:table, 'old')"
+)
 
 
 def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str, int]:
@@ -29,6 +33,7 @@ def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str,
     """
     from polyshare.settings import Settings
 
+    check_format(layout)
     with hold(layout):
         stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
         draft = layout.database.with_name(f".{layout.database.name}.new")
@@ -41,6 +46,7 @@ def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str,
                 aside = layout.database.with_name(f"{layout.database.name}.before-{time.strftime('%Y%m%dT%H%M%S')}")
                 _move(layout.database, aside)
                 say(f"the old database is kept as {aside}")
+            write_format(layout)
             _move(draft, layout.database)
         finally:
             stack.stop()
@@ -66,7 +72,9 @@ def _keep_records(old: Path, new: Path, say: Callable[[str], None]) -> None:
         with closing(sqlite3.connect(new)) as connection, connection:
             connection.execute("ATTACH ? AS old", (str(old),))
             for table in ("audit", "tokens", "sign_ins"):
-                connection.execute(f"INSERT INTO {table} SELECT * FROM old.{table}")  # noqa: S608 - constants
+                shared = connection.execute(_SHARED_COLUMNS, {"table": table})  # the old one can have an older format
+                columns = ", ".join(f'"{name}"' for (name,) in shared)
+                connection.execute(f"INSERT INTO {table} ({columns}) SELECT {columns} FROM old.{table}")  # noqa: S608
     except sqlite3.Error as error:
         say(f"the old database's audit log, tokens and invitations are lost: {error}")
 

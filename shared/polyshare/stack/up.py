@@ -17,6 +17,7 @@ from polyshare.errors import PolyshareError, Unavailable
 from polyshare.stack import listening
 from polyshare.stack.caddy import Address
 from polyshare.stack.embedded import Stack, hold, holder, wait_until_free
+from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.profile import make_profile, save_as_current
 
@@ -46,7 +47,8 @@ def up(
     say: Callable[[str], None],
     ready: Callable[[Running], None],
 ) -> None:
-    """Run the stack until a signal ends it. Raises Conflict if it is already running, or Unavailable."""
+    """Run the stack until a signal ends it. Raises Conflict (already running, unsupported format) or Unavailable."""
+    check_format(layout)
     with hold(layout), _ending_by_signal():
         wanted = port or listening.functions_port(layout)
         stack = Stack(layout, listening.choose_port(wanted, exactly=port is not None), address, say)
@@ -66,6 +68,7 @@ def up(
 
 def up_detached(layout: Layout, port: int | None, address: Address | None = None) -> Running:
     """Start the stack in the background; returns when it is ready. Raises Unavailable with its error message."""
+    check_format(layout)
     with hold(layout):  # raises Conflict if it is already running
         log = layout.log / "up.log"
     error_reader, error_writer = os.pipe()
