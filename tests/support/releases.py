@@ -39,8 +39,8 @@ def environ(commit: str) -> dict[str, str]:
 
 def _use_normal_priority(folder: Path) -> None:
     """The only change to a release: the first two run jobs at nice 19, where they starve beside other tests."""
-    path = folder / "shared/polyshare/sandbox/bubblewrap.py"
-    path.write_text(path.read_text().replace('_OUTSIDE, "19",', '_OUTSIDE, "0",'))
+    for path in folder.glob("shared/polyshare/**/bubblewrap.py"):
+        path.write_text(path.read_text().replace('_OUTSIDE, "19",', '_OUTSIDE, "0",'))
 
 
 def _archive(commit: str) -> bytes:
