@@ -12,8 +12,9 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, find_asset
 from polyshare.catalogue.jobs import Job
-from polyshare.catalogue.tables import aliases, assets, audit, grants
+from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants
 from polyshare.domain.assets import COMPLETE, Caller, Kind, Reference, Role, State, Visibility, check_name
+from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 
 UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
@@ -58,8 +59,17 @@ def ways_to_read(caller: Caller, now: float) -> list[sa.ColumnElement[bool]]:
     ]
 
 
+def has_address(address: str | sa.BindParameter[str]) -> sa.ColumnElement[bool]:
+    """An SQL condition: the asset's contract has this address (lower case), or had it before `polyshare upgrade`."""
+    current, field = assets.alias(), field_values.alias().c
+    migrated = sa.select(field.asset).where(field.name == FORMER_ADDRESS, field.text == address)
+    found = sa.select(current.c.id).where(current.c.address == address), migrated
+    return assets.c.id == sa.func.coalesce(*(query.limit(1).scalar_subquery() for query in found))
+
+
 # Built once: SQLAlchemy takes as long to build a statement as to run it, and most requests start with one of these.
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("named_id"))
+_BY_ADDRESS = sa.select(assets).where(has_address(sa.bindparam("named_address")))
 _BY_NAME = sa.select(assets).where(
     assets.c.organisation == sa.bindparam("named_organisation"), assets.c.name == sa.bindparam("named_name")
 )
@@ -86,7 +96,8 @@ _BY_READER = _readable(
 )
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
 _FOR_READER = {
-    named: named.where(_BY_READER) for named in (_BY_ID, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST, _UNFINISHED)
+    named: named.where(_BY_READER)
+    for named in (_BY_ID, _BY_ADDRESS, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST, _UNFINISHED)
 }
 
 
@@ -193,6 +204,8 @@ def _first(connection: sa.Connection, statements: Sequence[sa.Select[Any]], valu
 
 def _named(text: str) -> _Named:
     """Queries for a referenced asset, to be tried in order, and their parameters. They don't check read access."""
+    if is_address(text):
+        return (_BY_ADDRESS,), {"named_address": text.lower()}
     reference = Reference.parse(text)
     if reference.id is not None:
         return (_BY_ID,), {"named_id": reference.id}

@@ -18,6 +18,7 @@ from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import assets, idempotency, parents, stages
 from polyshare.context import Ports
+from polyshare.domain import migrated
 from polyshare.domain.assets import Action, Caller, Kind, State, check_name
 from polyshare.domain.hashing import hash_bytes
 from polyshare.domain.manifest import Manifest
@@ -28,7 +29,8 @@ from polyshare.operations.register import progress
 from polyshare.operations.reserve import redeem
 from polyshare.operations.uploads import open_upload, reusable
 
-DERIVED = ("name", "version", "organisation", "registrant", "kind", "files", "bytes")  # fields that the registry sets
+# Fields that the registry sets.
+DERIVED = ("name", "version", "organisation", "registrant", "kind", "files", "bytes", *migrated.FIELDS)
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
 
 # Built once: SQLAlchemy takes as long to build a statement as to run it.

@@ -15,6 +15,7 @@ from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, audit, files, grants, jobs, stages, uploads, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Reference, Role, State, check_name
+from polyshare.domain.migrated import is_address
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations import attestations, journal
@@ -81,7 +82,7 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> str:
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = governed(connection, caller, reference, now)
-        named = Reference.parse(reference)
+        named = Reference.parse(asset.id if is_address(reference) else reference)
         if named.name and not (named.version or named.alias):  # a retry would revoke the previous version
             raise Invalid(f"{reference} means its newest usable version: name the version, {reference}@{asset.version}")
         if asset.revoked is not None:

@@ -21,6 +21,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.ledger.record import COMPLETED, FAILED, result_digest
 from polyshare.operations import aliases, attestations, journal
@@ -120,6 +121,8 @@ def _restore(
         values |= _result_values(registration, result, now if any(state.result) else None)
     connection.execute(assets.insert().values(**values))
     search.index(connection, asset, values["fields"])
+    if not erased and (former := Metadata.from_json(registration["metadata"]).values().get(FORMER_ADDRESS)):
+        search.index(connection, asset, {FORMER_ADDRESS: former})
     if result is not None:
         search.index(connection, asset, _fields(result["metadata"]))
     for position, link in enumerate(registration["parents"]):

@@ -22,6 +22,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, State
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import COMPLETED, FAILED
@@ -229,6 +230,8 @@ def _accept(
     reason: str | None = None,
 ) -> None:
     """Store a result with its salts. It does not change afterwards."""
+    if FORMER_ADDRESS in body.metadata:
+        raise Invalid(f"the metadata field {FORMER_ADDRESS} is set by the registry: leave it out")
     manifest = Manifest.of(item.entry for item in results)
     try:
         provenance = sha256(rfc8785.dumps(body.run)).digest()
