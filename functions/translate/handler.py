@@ -1,8 +1,9 @@
-"""translate: translates models to ONNX, on request and after training."""
+"""translate: translates models to ONNX, on request and after training; keeps their conformance statements."""
 
 from polyshare import api
 from polyshare.context import Ports
 from polyshare.events import Event
+from polyshare.operations import conformance
 from polyshare.operations.models import translate as register_translation
 from polyshare.operations.models import translate_trained
 from polyshare.web.function import Answer, Call, Function, Route
@@ -12,6 +13,17 @@ def post(call: Call) -> Answer:
     """Translate a model. A repeated request returns the same UUID."""
     answer, is_new = register_translation(call.ports, call.caller, call.body)
     return Answer(201 if is_new else 200, answer)
+
+
+def conform(call: Call) -> Answer:
+    """Record a translation's test on some hardware, as an attestation. A repeated request returns the first."""
+    answer, is_new = conformance.conform(call.ports, call.caller, call.path["ref"], call.body)
+    return Answer(201 if is_new else 200, answer)
+
+
+def conformances(call: Call) -> Answer:
+    """The conformance statements of a translation, or of a model's translations; newest first."""
+    return Answer(200, conformance.listing(call.ports, call.caller, call.path["ref"], call.query.get("cursor", "")))
 
 
 def trained(ports: Ports, event: Event) -> None:
@@ -24,6 +36,8 @@ function = Function(
     "translate",
     [
         Route("POST", "/", post, {200: api.Registered, 201: api.Registered}, body=api.Translate),
+        Route("POST", "/{ref}/conformance", conform, {200: api.Conformance, 201: api.Conformance}, body=api.Conform),
+        Route("GET", "/{ref}/conformance", conformances, {200: api.Conformances}, auth="anyone", query=("cursor",)),
     ],
     on_event=trained,
 )

@@ -39,6 +39,7 @@ FOLLOWS = {  # events that each request creates
     ("register_model", "post"): [events.ASSET_REGISTERED, events.JOB_READY],
     ("register_model", "confirm_upload"): [events.ASSET_REGISTERED],
     ("translate", "post"): [events.ASSET_REGISTERED, events.JOB_READY],
+    ("translate", "conform"): [events.ASSET_ATTESTED],
     ("govern", "cancel"): [events.JOB_CANCELLED, events.RESULT_RECORDED],
     ("govern", "revoke"): [events.ASSET_REVOKED],
     ("govern", "attest"): [events.ASSET_ATTESTED],
@@ -126,6 +127,16 @@ def send(prepared: Prepared, function: str, name: str, example: Mapping[str, Any
     )
 
 
+def about_translation(prepared: Prepared, example: Mapping[str, Any]) -> dict[str, Any]:
+    """The example with the id and the digests of a new translation."""
+    world = prepared.http.world
+    translation = world.post("translate", "/", {"model": "acme/imported"}).id
+    world.settle()
+    files = {one.path: one.digest for one in world.get("fetch_asset", f"/{translation}").result.content.files}
+    body = {**example["body"], "onnx": files["model.onnx"], "certificate": files["certificate.json"]}
+    return {**example, "path": {"ref": translation}, "body": body}
+
+
 def put_missing(prepared: Prepared, function: str) -> None:
     """Upload the example's files."""
     contents = {"train/part-1.csv": b"5.1,3.5,0\n6.2,2.9,1\n", "test/part-1.csv": b"5.9,3.0,1\n"}
@@ -151,6 +162,8 @@ def test_example_request_gets_its_response_and_events(request: pytest.FixtureReq
     reads = name != "event" and ROUTES[f"{function}.{name}"][1] == "get"
     prepared: Prepared = request.getfixturevalue("unchanged" if reads else "prepared")
     example = openapi.example(function, name)
+    if name == "conform":
+        example = about_translation(prepared, example)
     before = {row.id for row in prepared.http.world.rows(sa.select(outbox))}
     reply = send(prepared, function, name, example)
     assert reply.status == example["status"], reply

@@ -35,35 +35,57 @@ def attest(ports: Ports, caller: Caller, reference: str, body: Attest) -> Attest
     organisation = organisation_of(caller, body.organisation, role=Role.READER)
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
-        asset = find(connection, caller, reference, now)
-        lock_asset(connection, asset.id)
-        asset = find(connection, caller, asset.id, now)
-        _check(asset, reference)
-        made = Attestation(
-            organisation=organisation,
-            outcome=body.outcome,
-            machine=body.machine,
-            detail=body.detail,
-            signature=body.signature,
-            at=int(now),
-            salt=ports.random.bytes(32).hex(),
-        )
+        asset = attestable(connection, caller, reference, now)
+        made = seal(ports, body, organisation, now)
         signed_by(asset.on_ledger[1], made)
-        known = attestations_of(connection, asset.id)
-        mine = [one for one in known if one.organisation == organisation]
-        if (same := next((one for one in mine if _essence(one) == _essence(made)), None)) is not None:
-            return same
-        if len(mine) >= _MOST_OF_ONE or len(known) >= MOST_ATTESTATIONS:
-            raise Conflict(
-                f"{reference} has {len(known)} attestations, {len(mine)} of them by {organisation}: too many"
-            )
-        change = msgspec.to_builtins(made)
-        restore(connection, asset.id, change)
-        _queue(connection, ports, asset.id, len(known), made)
-        note(connection, caller, "attest", asset, now, detail={"outcome": made.outcome, "for": organisation})
-        journal.append(connection, ports, asset.id, "attest", {"attestation": change})
-        outbox.append(connection, events.ASSET_ATTESTED, subject=asset.id, ports=ports)
+        for one in attestations_of(connection, asset.id):
+            if _essence(one) == _essence(made):
+                return one
+        add(connection, ports, caller, asset, made)
     return made
+
+
+def attestable(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
+    """Lock and return an asset that the caller can attest. Raises NotFound, Invalid, Conflict, Erased."""
+    asset = find(connection, caller, reference, now)
+    lock_asset(connection, asset.id)
+    asset = find(connection, caller, asset.id, now)
+    _check(asset, reference)
+    return asset
+
+
+def seal(ports: Ports, body: Attest, organisation: str, at: float) -> Attestation:
+    """A statement with its time and a salt."""
+    return Attestation(
+        organisation=organisation,
+        outcome=body.outcome,
+        machine=body.machine,
+        detail=body.detail,
+        signature=body.signature,
+        at=int(at),
+        salt=ports.random.bytes(32).hex(),
+    )
+
+
+def add(
+    connection: sa.Connection,
+    ports: Ports,
+    caller: Caller,
+    asset: Asset,
+    made: Attestation,
+    extra: Mapping[str, object] = {},
+) -> None:
+    """Store a statement about a locked asset, with `extra` fields that no document shows. Raises Conflict."""
+    known, organisation = attestations_of(connection, asset.id), made.organisation
+    mine = sum(one.organisation == organisation for one in known)
+    if mine >= _MOST_OF_ONE or len(known) >= MOST_ATTESTATIONS:
+        raise Conflict(f"{asset.id} has {len(known)} attestations, {mine} of them by {organisation}: too many")
+    change = msgspec.to_builtins(made) | msgspec.to_builtins(extra)
+    restore(connection, asset.id, change)
+    _queue(connection, ports, asset.id, len(known), made)
+    note(connection, caller, "attest", asset, ports.clock.now(), detail={"outcome": made.outcome, "for": organisation})
+    journal.append(connection, ports, asset.id, "attest", {"attestation": change})
+    outbox.append(connection, events.ASSET_ATTESTED, subject=asset.id, ports=ports)
 
 
 def attestations_of(connection: sa.Connection, asset: str) -> list[Attestation]:
