@@ -7,6 +7,7 @@ import platform
 import shutil
 from collections.abc import Callable
 from dataclasses import replace
+from hashlib import sha256
 from pathlib import Path
 
 import msgspec
@@ -159,3 +160,15 @@ def test_wrong_or_missing_certificate_is_rejected(straight: Path, tmp_path: Path
     (tmp_path / "other" / "certificate.json").unlink()
     with pytest.raises(Invalid, match=r"no certificate\.json"):
         conformed(tmp_path / "other", CPU, None)
+
+
+def test_certificate_of_format_1_names_a_large_model_by_its_parts(straight: Path, tmp_path: Path) -> None:
+    part = 2**24
+    model = (straight / "model.onnx").read_bytes() + b"\x32\x80\x80\x80\x08" + b" " * part  # a long doc_string
+    known = json.loads((straight / "certificate.json").read_bytes()) | {"schema": "polyshare/agreement/2"}
+    del known["inputs"]["basis"]
+    parts = sha256(model[:part]).digest() + sha256(model[part:]).digest()
+    known["onnx"]["digest"] = f"sha256-2:{sha256(parts).hexdigest()}"
+    (tmp_path / "model.onnx").write_bytes(model)
+    (tmp_path / "certificate.json").write_text(json.dumps(known))
+    assert conform(tmp_path, CPU, data=None, cache=CACHE).outcome == "MATCH"

@@ -148,6 +148,7 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Lim
     the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH. --attest tells everyone.
     """
     from polyshare.hardware.conform import conform as run_test
+    from polyshare.hardware.statement import statement_of
     from polyshare.stack.layout import Layout
 
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
@@ -163,13 +164,14 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Lim
         with out.steps() as report:
             cache = Layout.find().environments
             found = run_test(translation, target, data=data, cache=cache, limits=limits, progress=report)
+        statement = statement_of(found, translation, target)
         made = attest(client, document, found.outcome, found.machine, found.detail)
 
     def print_text() -> None:
         _print_conformance(found)
         print_attestation(made)
 
-    out.answer({"found": found, "attestation": made}, print_text)
+    out.answer({"found": found, "statement": statement, "attestation": made}, print_text)
     return 0 if found.outcome == "MATCH" else 1
 
 

@@ -15,14 +15,14 @@ import msgspec
 
 from polyshare.api import Repeated
 from polyshare.domain.hashing import hash_file
+from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid, Mismatch
 from polyshare.hardware.providers import Target
-from polyshare.hardware.run import LIMITS, Node, Report, Workbench, plain, program_options
+from polyshare.hardware.run import LIMITS, Node, Report, Workbench, plain, program_options, read_certificate
 from polyshare.sandbox import environment
 from polyshare.sandbox import run as sandbox
 from polyshare.sandbox.limits import Limits
-from polyshare.translation import agreement, certificate, untrusted_files
-from polyshare.translation.runs import MAX_JSON
+from polyshare.translation import agreement, certificate
 from polyshare.translation.translators import GATE
 
 _MEASURED = ("scale", "by_origin", "cast", "has_classes")  # an output's measures; its other fields describe it
@@ -53,6 +53,7 @@ class Conformance:
     rows: dict[str, int]  # by origin
     outputs: list[Difference]
     nodes_elsewhere: list[str]  # that ran on the CPU, if allowed
+    inputs: str = ""  # their digest
 
     @property
     def detail(self) -> str:
@@ -85,7 +86,8 @@ def conform(
     another file, NotRun if the model does not run on the target.
     """
     model, known = folder / "model.onnx", _certificate(folder / "certificate.json")
-    if str(hash_file(model).digest) != known.onnx.digest:
+    hashed = hash_file(model)
+    if known.onnx.digest not in (str(hashed.digest), former_digest(hashed.parts)):
         raise Mismatch(f"{model} is not the file of its certificate ({known.onnx.digest})")
     signature = _signature(known)
     cpu, pinned = (environment.resolve(name) for name in (GATE, target.provider.environment))
@@ -120,13 +122,14 @@ def conform(
         rows={origin: one.rows for origin, one in found.measured.answered.items()},
         outputs=[_output(one) for one in found.measured.outputs],
         nodes_elsewhere=[node.name for node in found.nodes if node.provider != target.provider.execution],
+        inputs=digest,
     )
 
 
 def _certificate(path: Path) -> certificate.Certificate:
     if not path.is_file():
         raise Invalid("there is no certificate.json beside the model: only translations by polyshare have one")
-    known = untrusted_files.decode(path, MAX_JSON, certificate.Certificate)
+    known = read_certificate(path)
     agreement.tightened(msgspec.to_builtins(known.tolerances))  # a registry could have loosened them
     if known.most_affected > agreement.MAX_AFFECTED:
         raise Invalid(f"the certificate accepts differences on {known.most_affected:.1%} of the inputs")

@@ -117,7 +117,15 @@ def _rules(model: Path) -> dict[str, Any]:
     path = model.with_name("certificate.json")
     if not path.is_file():
         return {}
-    return untrusted_files.decode(path, MAX_JSON, certificate.Certificate).rules()
+    return read_certificate(path).rules()
+
+
+def read_certificate(path: Path) -> certificate.Certificate:
+    """Read an untrusted certificate of any schema. Raises Invalid."""
+    try:
+        return certificate.decode(bytes(untrusted_files.decode(path, MAX_JSON, msgspec.Raw)))
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise Invalid(f"{path.name} is malformed: {error}") from error
 
 
 def plain(text: str) -> str:

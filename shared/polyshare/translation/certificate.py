@@ -195,8 +195,19 @@ class Certificate(msgspec.Struct, frozen=True):
 
 
 def decode(data: bytes) -> Certificate:
-    """Read a certificate; raises msgspec.ValidationError or DecodeError on anything else."""
-    return decoding.decode(data, Certificate)
+    """Read a certificate of any schema; raises msgspec.ValidationError or DecodeError on anything else."""
+    written = decoding.decode(data, _Versioned).schema
+    if written not in ("polyshare/agreement/1", "polyshare/agreement/2"):
+        return decoding.decode(data, Certificate)
+    document = decoding.decode(data, dict[str, Any])
+    del document["schema"]
+    if isinstance(inputs := document.get("inputs"), dict):
+        inputs["basis"] = "data" if inputs.get("test_rows") else "none"
+    return msgspec.structs.replace(decoding.convert(document, Certificate), schema=written)
+
+
+class _Versioned(msgspec.Struct):
+    schema: str = ""
 
 
 def schema() -> dict[str, Any]:
