@@ -6,6 +6,8 @@ import click
 
 from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_attest
 from polyshare.cli.output import Output, echo, style, with_json
+from polyshare.domain.migrated import RELEASE
+from polyshare.errors import Unavailable
 
 _WORDS = {
     "MATCH": "the same bytes as registered",
@@ -26,10 +28,16 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
     """
     from polyshare.client.reproduce import reproduce as repeat
     from polyshare.stack.layout import Layout
+    from polyshare.verify.migrated import migration
 
     with out.client() as client:
         document = client.document(ref)
-        found = repeat(client, document, Layout.find().environments, lambda text: out.note(text.rstrip("\n")))
+        try:
+            found = repeat(client, document, Layout.find().environments, lambda text: out.note(text.rstrip("\n")))
+        except Unavailable as error:
+            if not migration(document):
+                raise
+            raise Unavailable(f"{error.message}\nThis model was registered with release {RELEASE}.") from error
         other = ", ".join(path for path, is_same in found.files.items() if not is_same)
         made = attest(client, document, found.outcome, found.machine, f"other bytes: {other}"[:1000] if other else "")
 

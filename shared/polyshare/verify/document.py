@@ -12,6 +12,7 @@ from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Contents, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest
 from polyshare.domain.metadata import DATA_REPORT, Metadata
+from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 from polyshare.verify.signature import FIELD, signing_key, statement, training_root
@@ -89,7 +90,7 @@ def signed_by(document: AssetDocument) -> bytes | None:
     """The Ed25519 key of a registrant who signed. Raises Invalid, or Mismatch if the signature is of something else."""
     sealed = Metadata.from_json(document.metadata).values()
     signature = sealed.get(FIELD)
-    if not isinstance(signature, str):
+    if not isinstance(signature, str) or FORMER_ADDRESS in sealed:  # in format 1, it was a field like any other
         return None
     if document.request is not None:
         root = training_root(document.request.request)

@@ -15,10 +15,11 @@ from polyshare.domain import decoding
 from polyshare.domain.hashing import hash_files, sha256_files
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, content_root
-from polyshare.errors import Invalid, PolyshareError
+from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
 from polyshare.transport.progress import Progress, Silent, with_progress
 from polyshare.verify.document import DOCUMENT, PARTIAL, check_listing, content_of, files_of, manifest_of, only
+from polyshare.verify.migrated import current_document, read_former
 from polyshare.verify.report import Check, Outcome
 
 if TYPE_CHECKING:
@@ -46,18 +47,24 @@ def identify(path: Path, client: Client | None, progress: Progress | None, docum
     if path.name == DOCUMENT and path.is_file():
         path = path.parent
     if document is not None:
-        return _documented(path, "", progress, document) if path.is_dir() else _alone(path, document, progress)
+        return (
+            _documented(path, "", client, progress, document)
+            if path.is_dir()
+            else _alone(path, document, client, progress)
+        )
     if path.is_dir() and (path / DOCUMENT).exists():
-        return _documented(path, "", progress)
+        return _documented(path, "", client, progress)
     above = next((p for p in path.resolve().parents if (p / DOCUMENT).is_file()), None)
     if above is not None:
-        return _documented(above, path.resolve().relative_to(above).as_posix(), progress)
+        return _documented(above, path.resolve().relative_to(above).as_posix(), client, progress)
     return _unnamed(path, client, progress)
 
 
-def _documented(folder: Path, inner: str, progress: Progress, file: Path | None = None) -> LocalFiles:
+def _documented(
+    folder: Path, inner: str, client: Client | None, progress: Progress, file: Path | None = None
+) -> LocalFiles:
     """Check the files of a fetched folder, or only the file or subfolder `inner`. Other files may be absent."""
-    document = _read(file or folder / DOCUMENT)
+    document = _read(file or folder / DOCUMENT, client)
     if isinstance(document, Check):
         return LocalFiles(None, [document])
 
@@ -99,9 +106,9 @@ def _documented(folder: Path, inner: str, progress: Progress, file: Path | None 
     return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)])
 
 
-def _alone(path: Path, file: Path, progress: Progress) -> LocalFiles:
+def _alone(path: Path, file: Path, client: Client | None, progress: Progress) -> LocalFiles:
     """Check a file that was sent without the others of its asset, perhaps under another name."""
-    document = _read(file)
+    document = _read(file, client)
     if isinstance(document, Check):
         return LocalFiles(None, [document])
     sha256 = _sha256(path, progress)
@@ -160,11 +167,15 @@ def _unnamed(path: Path, client: Client | None, progress: Progress) -> LocalFile
     return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)])
 
 
-def _read(path: Path) -> AssetDocument | Check:
+def _read(path: Path, client: Client | None) -> AssetDocument | Check:
     try:
         if path.stat().st_size > LARGEST_DOCUMENT:
             return Check("files", Outcome.OPEN, f"{path} is too large to be read")
-        return decoding.decode(path.read_bytes(), AssetDocument)
+        data = path.read_bytes()
+        former = read_former(data)
+        return decoding.decode(data, AssetDocument) if former is None else current_document(former, client)
+    except PolyshareError as error:
+        return Check("files", Outcome.OPEN if isinstance(error, Undecided) else Outcome.REFUTED, error.message)
     except (OSError, msgspec.MsgspecError, UnicodeError, RecursionError) as error:
         return Check("files", Outcome.OPEN, f"{path} can't be read: {error}")
 

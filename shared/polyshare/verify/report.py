@@ -16,6 +16,7 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.tables import table
 from polyshare.errors import Invalid
+from polyshare.verify.migrated import migration
 
 
 class Outcome(enum.StrEnum):
@@ -104,6 +105,8 @@ def _claims(report: Report) -> Iterator[Check]:
     yield _claim(report, "identity", _IDENTITY if is_job else _IDENTITY[:-1], files)
     at = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(report.time or 0))
     yield _claim(report, "registered", ("record", "contract", "block", "ledger"), f"by {at}")
+    if migrated := migration(document):
+        yield _claim(report, "migrated", ("record", "contract", "block", "ledger"), migrated)
     yield _claim(report, "made from", ("record", "block", "ledger", "lineage"), _origin(report, document))
     if document.kind == Kind.MODEL.label:
         yield _claim(report, "training", ("record", "block", "ledger", "result"), "the platform ran it")

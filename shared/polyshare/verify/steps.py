@@ -27,6 +27,7 @@ from polyshare.ports import AssetState, TrustRoot
 from polyshare.verify.attestations import check_attestations
 from polyshare.verify.document import check_content, content_of, manifest_of, signed_by
 from polyshare.verify.lineage import Read, check_lineage
+from polyshare.verify.migrated import migration
 from polyshare.verify.proof import ProvenState
 from polyshare.verify.report import Check, Outcome
 from polyshare.verify.signature import fingerprint, parse_key
@@ -174,6 +175,8 @@ class Steps:
             return False
         if bytes.fromhex(document.chain.registry[2:]) != pinned.registry or document.chain.chain_id != pinned.chain_id:
             ledger = f"chain {document.chain.chain_id}, registry {document.chain.registry}"
+            if migration(document):
+                ledger += "; if your registry was upgraded, run polyshare trust pin FILE with its new trust root"
             self.add("contract", Outcome.REFUTED, f"the asset is on a ledger that your profile does not pin: {ledger}")
             return False
         try:

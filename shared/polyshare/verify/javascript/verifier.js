@@ -31,6 +31,9 @@ class Open extends Error {}
 export function verify(given, trust, files, listing = null) {
   const document = listing === null ? given : withListing(given, listing)
   if (!document || typeof document !== 'object' || !KINDS[document.kind]) throw new Error('this is not a polyshare.json')
+  if (document.lineage?.[0]?.content_root !== undefined) {
+    throw new Error('this polyshare.json has format 1, without a proof: replace it with a file from polyshare prove')
+  }
   const checks = []
   const add = (name, outcome, detail, needed = true) => checks.push({ name, outcome, detail, needed })
   const step = (name, run) => {
@@ -98,9 +101,11 @@ function claimsOf(document, checks, time) {
     return { name, outcome: 'proven', detail, needed: true }
   }
   const detail = (name) => checks.find((check) => check.name === name)?.detail
+  const migrated = migration(document)
   const claims = [
     claim('identity', isJob ? [...identity, 'result'] : identity, detail('files')),
     claim('registered', ['record', 'contract', 'block', 'ledger'], `by ${time}`),
+    ...(migrated ? [claim('migrated', ['record', 'contract', 'block', 'ledger'], migrated)] : []),
     claim('made from', ['record', 'block', 'ledger', 'lineage'], detail('lineage')),
   ]
   if (document.kind === 'model') claims.push(claim('training', ['record', 'block', 'ledger', 'result'], 'the platform ran it'))
@@ -113,6 +118,16 @@ function claimsOf(document, checks, time) {
   if (detail('signature')) claims.push(claim('signed', ['record', 'signature'], detail('signature')))
   const since = checks.filter(({ name }) => ['newest', 'reproduced'].includes(name))
   return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since]
+}
+
+/** The former address and registration time of an asset from format 1. See polyshare.verify.migrated. */
+function migration(document) {
+  try {
+    const { polyshare_former_address: address, polyshare_former_time: time } = readMetadata(document.metadata).values
+    return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`
+  } catch {
+    return null
+  }
 }
 
 function agreement(document) {
@@ -215,7 +230,7 @@ function checkRecord(document, record) {
 
 function sealedSignature(document) {
   try {
-    return readMetadata(document.metadata).values.signature
+    return migration(document) ? null : readMetadata(document.metadata).values.signature // format 1 had no signatures
   } catch {
     return null
   }
@@ -225,7 +240,7 @@ function sealedSignature(document) {
 function checkSignature(document, signers) {
   const { values } = readMetadata(document.metadata)
   const { kind, organisation, name, content, request } = document
-  if (typeof values.signature !== 'string' || !(content || request)) throw new Open('no registrant signed it')
+  if (typeof sealedSignature(document) !== 'string' || !(content || request)) throw new Open('no registrant signed it')
   const added = ['kind', 'organisation', 'registrant', 'name', 'version', 'files', 'bytes', 'signature']
   added.push(...({ model: ['environment'], imported_model: ['trained_by_platform'] }[kind] ?? []))
   const metadata = Object.fromEntries(Object.entries(values).filter(([field]) => !added.includes(field)))
