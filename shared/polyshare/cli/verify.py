@@ -40,7 +40,9 @@ def verify(out: Output, path: Path, proof: Path | None, trust: Path | None, rpc:
     from polyshare.verify import verify as check
 
     root = read_trust(trust) if trust else pinned()
-    client = None if offline or rpc else _client(root)
+    client = None if offline else _client(root)
+    if client is not None and root is not None and root == client.profile.trust_root():
+        root = client.trusted().trust_root()
     disclosure = _disclosure(path)
     if root is None and (rpc or disclosure is not None):
         raise Misconfigured("this needs a trust root: pass --trust, or run polyshare trust pin")
@@ -156,8 +158,10 @@ def _client(root: TrustRoot | None) -> Client | None:
         profile = Profile.read()
     except Misconfigured:
         return None
-    known = profile.trust_root()
-    return Client(profile) if root is None or known is None or known.registry == root.registry else None
+    client, known = Client(profile), profile.trust_root()
+    if root is not None and known is not None and known.registry != root.registry:
+        known = client.trusted().trust_root()
+    return client if root is None or known is None or known.registry == root.registry else None
 
 
 def _answer(out: Output, report: Report, first_use: bool) -> int:

@@ -28,6 +28,8 @@ from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.notebook import default_progress
 from polyshare.client.profile import Profile as Profile
 from polyshare.domain.assets import Kind, Reference, Visibility
+from polyshare.domain.metadata import Metadata
+from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.domain.training_log import read_metrics
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
@@ -62,6 +64,7 @@ class Client:
             tls=lambda: ssl.create_default_context(cadata=authority),
         )
         self._endpoint = Endpoint(self.profile, self._connections)
+        self._successor: Profile | None = None
 
     def __enter__(self) -> Client:
         return self
@@ -334,6 +337,13 @@ class Client:
     def document(self, ref: str) -> api.AssetDocument:
         """The document needed to check an asset against the ledger. Raises Mismatch if it is that of another asset."""
         found = self._endpoint.call("GET", "fetch_asset", segment(ref), api.AssetDocument)
+        if is_address(ref):
+            if ref.lower() not in (
+                found.address.lower(),
+                Metadata.from_json(found.metadata).values().get(FORMER_ADDRESS),
+            ):
+                raise Mismatch(f"the registry answered with another asset than {ref}: {found.id}")
+            return found
         wanted = Reference.parse(ref)
         for field in ("id", "organisation", "name", "version"):
             if getattr(wanted, field) not in (None, getattr(found, field)):
@@ -398,6 +408,11 @@ class Client:
     def lineage(self, ref: str) -> api.Lineage:
         """An asset's ancestors and children."""
         return self._endpoint.call("GET", "catalogue", segment(ref) + "/lineage", api.Lineage)
+
+    def conformance(self, ref: str, *, cursor: str | None = None) -> api.Conformances:
+        """One page of the conformance statements of a translation, or of a model's translations; newest first."""
+        path = segment(ref) + "/conformance"
+        return self._endpoint.call("GET", "translate", path, api.Conformances, query={"cursor": cursor})
 
     def by_content(self, content_root: bytes) -> api.Listing:
         """Assets with this content root that the caller can read."""
@@ -478,7 +493,7 @@ class Client:
             )
         source = self.proofs()
         known = source if source.trusted else None  # otherwise the document has the registry's newest proof
-        report = verify_document(LocalFiles(document, ()), self.profile.trust_root(), source=known)
+        report = verify_document(LocalFiles(document, ()), self.trusted().trust_root(), source=known)
         for check in report.checks:
             if check.outcome == "refuted" and check.needed and check.name != "revocation":
                 detail = f"the registry's document of {document.id} is wrong: {check.detail}"
@@ -521,20 +536,33 @@ class Client:
         """What the registry says that its verifiers should trust. Compare it with a copy from another source."""
         return self._endpoint.call("GET", "prove", "/trust-root", api.TrustRootDocument)
 
-    def verify(self, path: str | PathLike[str], *, progress: Progress | None = None) -> Report:
-        """Identify a file or folder and check what is claimed of it, with the newest proof that the registry has."""
-        from polyshare.verify import verify
+    def verify(self, path: str | PathLike[str], *, rpc: str | None = None, progress: Progress | None = None) -> Report:
+        """Identify a file or folder and check what is claimed of it, with the newest proof that the registry has.
 
-        progress = progress or default_progress()
-        return verify(Path(path), self.profile.trust_root(), client=self, source=self.proofs(), progress=progress)
+        `rpc` is the URL of a ledger node to ask for that proof instead.
+        """
+        from polyshare.verify import node_source, verify
+
+        root = self.trusted().trust_root()
+        source = node_source(rpc, root) if rpc and root else self.proofs()
+        return verify(Path(path), root, client=self, source=source, progress=progress or default_progress())
+
+    def trusted(self) -> Profile:
+        """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
+        from polyshare.client.successor import follow
+
+        if self._successor is None and (found := follow(self.profile, self.chain)) is not self.profile:
+            self._successor = found
+        return self._successor or self.profile
 
     def proofs(self) -> ProofSource:
         """The registry as a source of proofs; or the profile's node, if the trust root names nobody else to trust."""
         from polyshare.verify import ProofSource, node_source
 
-        root = self.profile.trust_root()
-        if root is not None and root.finality is None and self.profile.rpc:
-            return node_source(self.profile.rpc, root)
+        profile = self.trusted()
+        root = profile.trust_root()
+        if root is not None and root.finality is None and profile.rpc:
+            return node_source(profile.rpc, root)
 
         def prove(document: api.AssetDocument) -> api.LedgerProof:
             proof = self.prove(document.address)
@@ -606,6 +634,11 @@ class Client:
             signer = _named(body.organisation)
             body.signature = make(Path(sign), statement(document.address, signer, outcome, machine, detail))
         return self._govern(document.id, "attest", api.Attestation, body)
+
+    def conform(self, translation: str, statement: api.Statement) -> api.Conformance:
+        """Attest a translation with the measured figures: the `statement` that `polyshare conform --json` prints."""
+        path = segment(translation) + "/conformance"
+        return self._endpoint.call("POST", "translate", path, api.Conformance, statement)
 
     def erase(self, ref: str, *, confirm: str) -> api.Governed:
         """Delete an asset's files and salts permanently. `confirm` repeats its UUID."""
