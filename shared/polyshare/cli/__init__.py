@@ -75,6 +75,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "backup": ("cli.stack:backup", "copy a registry of this machine to a folder"),
         "restore": ("cli.stack:restore", "make a registry from a backup"),
         "rebuild": ("cli.stack:rebuild", "rebuild the database from the object store and the ledger"),
+        "upgrade": ("upgrade.command:upgrade", "convert a registry of format 1"),
         "witness": ("cli.witness:witness", "have others sign this registry's ledger, or sign theirs"),
         "ledger": ("cli.ledger:ledger", "deploy the contracts; manage their writers and owner"),
     },

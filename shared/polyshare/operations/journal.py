@@ -7,7 +7,7 @@ may still apply the change, as a retry would.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import msgspec
@@ -28,6 +28,15 @@ def register(ports: Ports, asset: str, document: Mapping[str, Any]) -> None:
     ports.store().flush(Bucket.JOURNAL)
 
 
+def write(ports: Ports, asset: str, document: Mapping[str, Any], changes: Iterable[Mapping[str, Any]]) -> None:
+    """Write the whole journal of an asset that is not in the catalogue yet, as `replay` returns it."""
+    for number, change in enumerate(changes):
+        ports.store().put(
+            Bucket.JOURNAL, _change_key(ports, asset, number), _encode({"at": ports.clock.now(), **change})
+        )
+    register(ports, asset, document)
+
+
 def append(connection: sa.Connection, ports: Ports, asset: str, change: str, document: Mapping[str, Any]) -> None:
     """Write a change of an asset, in the transaction of the change, so that the numbers are in order.
 
@@ -40,7 +49,7 @@ def append(connection: sa.Connection, ports: Ports, asset: str, change: str, doc
     for item in ports.store().list(Bucket.JOURNAL, prefix, after=f"{prefix}{number:06}"):
         number = max(number, int(item.key.removeprefix(prefix)[:6]) + 1)
     connection.execute(assets.update().where(mine).values(journalled=number + 1))
-    key = f"{asset}/change-{number:06}-{ports.random.bytes(4).hex()}"
+    key = _change_key(ports, asset, number)
     body = {"change": change, "at": ports.clock.now(), **document}
     ports.store().put(Bucket.JOURNAL, key, _encode(body), if_absent=True)
     ports.store().flush(Bucket.JOURNAL)
@@ -74,6 +83,10 @@ def _read(ports: Ports, keys: list[str]) -> Iterator[tuple[dict[str, Any], list[
         return
     documents = [decoding.decode(ports.store().get(Bucket.JOURNAL, key), dict[str, Any]) for key in keys]
     yield documents[-1], documents[:-1]
+
+
+def _change_key(ports: Ports, asset: str, number: int) -> str:
+    return f"{asset}/change-{number:06}-{ports.random.bytes(4).hex()}"
 
 
 def _encode(document: Mapping[str, Any]) -> bytes:

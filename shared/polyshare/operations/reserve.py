@@ -22,7 +22,7 @@ from polyshare.errors import Conflict
 from polyshare.operations.access import check_kind_of_name, organisation_of
 
 SECONDS = 30 * 86_400.0  # until a reservation expires
-_SCHEMA = "polyshare/reserved/1"
+SCHEMA = "polyshare/reserved/1"
 
 
 def reserve(
@@ -58,7 +58,7 @@ def reserve(
                 state=State.UPLOADING,
                 created=now,
                 fields=dict(fields),
-                request={"schema": _SCHEMA, "details": dict(details)},
+                request={"schema": SCHEMA, "details": dict(details)},
             )
         )
         connection.execute(
@@ -70,7 +70,7 @@ def reserve(
 
 def is_reserved(asset: Asset) -> bool:
     """Whether an asset is only a reserved id."""
-    return bool(asset.state == State.UPLOADING and (asset.request or {}).get("schema") == _SCHEMA)
+    return bool(asset.state == State.UPLOADING and (asset.request or {}).get("schema") == SCHEMA)
 
 
 def details_of(asset: Asset) -> dict[str, Any]:

@@ -126,4 +126,5 @@ def _is_finished(asset: Asset) -> bool:
         return False
     if asset.state == State.FAILED and asset.record is None:
         return True
-    return asset.anchored is not None and (asset.request is None or asset.result_anchored is not None)
+    awaits_result = asset.request is not None and asset.erased is None  # an erased result can't be written again
+    return asset.anchored is not None and (not awaits_result or asset.result_anchored is not None)
