@@ -1,0 +1,27 @@
+"""The client of each release since format 2 runs its own quickstart against this checkout's server."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.support import releases
+from tests.support.machine import Machine
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path: Path) -> None:
+    commit = releases.RELEASES[number]
+    server, client = Machine(tmp_path), Machine(tmp_path, **releases.environ(commit))
+    try:
+        server.up()
+        command = ["sh", str(releases.checkout(commit) / "examples" / "quickstart.sh")]
+        done = subprocess.run(command, env=client.environ, capture_output=True, text=True, timeout=600)
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert "identical" in done.stdout.splitlines()
+    finally:
+        server.clean()
