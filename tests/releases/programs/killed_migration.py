@@ -1,0 +1,32 @@
+"""`python killed_migration.py DATA DATABASE`: for each number N on its input, migrates a data folder in a child process
+that gets SIGKILL before the Nth line of the migration's code. Prints the child's exit code.
+"""
+
+import itertools
+import os
+import signal
+import sys
+from typing import Any
+
+import alembic.command  # noqa: F401 - once, not in each child
+import psycopg  # noqa: F401
+
+from polyshare.stack.layout import Layout
+from polyshare.stack.migration import migrate
+
+TRACED = ("migrate", "_save", "_copy_sqlite", "write_private", "upgrade", "_upgrade")
+lines = itertools.count(1)
+
+
+def trace(frame: Any, event: str, _argument: object) -> Any:
+    if event == "line" and next(lines) == int(last):
+        os.kill(os.getpid(), signal.SIGKILL)
+    return trace if frame.f_code.co_name in TRACED and "site-packages" not in frame.f_code.co_filename else None
+
+
+while last := sys.stdin.readline():
+    if os.fork() == 0:
+        sys.settrace(trace)
+        migrate(Layout.find(sys.argv[1]), sys.argv[2], say=lambda text: None)
+        os._exit(0)
+    print(os.waitstatus_to_exitcode(os.wait()[1]), flush=True)

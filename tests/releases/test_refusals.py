@@ -1,0 +1,63 @@
+"""Data of format 1 or of a newer format are refused with the right advice, and stay unchanged."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import sqlalchemy as sa
+
+from polyshare.catalogue import migrate
+from polyshare.errors import Conflict
+from polyshare.stack.formats import FORMAT
+from tests.support import format_1, releases
+from tests.support.machine import Machine
+from tests.support.postgres_server import MakeDatabase
+
+pytestmark = pytest.mark.slow
+
+
+def check_refused(machine: Machine, advice: str, *more: tuple[str, ...]) -> None:
+    def state() -> dict[Path, int]:
+        return {path: path.lstat().st_ctime_ns for path in (machine.layout.data, *machine.layout.data.rglob("*"))}
+
+    before = state()
+    for command in (("up",), ("up", "--detach"), ("rebuild",), ("backup", "backup"), ("doctor",), *more):
+        done = machine.polyshare(*command, expect=None, timeout=60)
+        assert done.returncode != 0
+        assert advice in done.stdout + done.stderr
+    assert state() == before
+
+
+def test_folder_of_format_1(tmp_path: Path) -> None:
+    old = format_1.Embedded(tmp_path).old
+    try:
+        old.up()
+    finally:
+        old.clean()
+    check_refused(Machine(tmp_path), "polyshare upgrade")
+
+
+@pytest.mark.parametrize(("marker", "advice"), [(f'{{"format": {FORMAT + 1}}}', "newer release"), ("{", "unreadable")])
+def test_newer_or_damaged_marker(marker: str, advice: str, tmp_path: Path) -> None:
+    machine = Machine(tmp_path, tmp_path / "registry")  # as in a backup
+    machine.layout.make()
+    machine.layout.trust_root.touch()
+    machine.layout.format.write_text(marker)
+    check_refused(machine, advice, ("restore", ".", "--data", "restored"))
+
+
+@pytest.mark.parametrize("revision", ["0001", "0007"])
+def test_database_of_format_1(revision: str, empty_database: MakeDatabase, tmp_path: Path) -> None:
+    url = empty_database()
+    program = f"from polyshare.catalogue import migrate; migrate.REVISION = {revision!r}; migrate.upgrade({url!r})"
+    subprocess.run([sys.executable, "-c", program], env=releases.environ(releases.RELEASES[1]), timeout=60, check=True)
+    with pytest.raises(Conflict, match="polyshare upgrade"):
+        migrate.upgrade(url)
+    machine = Machine(tmp_path, POLYSHARE_DATABASE=url)
+    assert "polyshare upgrade" in machine.polyshare("up", expect=1, timeout=60).stderr
+    assert not machine.layout.format.exists()
+    with sa.create_engine(url, poolclass=sa.pool.NullPool).connect() as connection:
+        assert connection.scalar(sa.text("SELECT version_num FROM alembic_version")) == revision
