@@ -193,9 +193,12 @@ def _source(cache: Path, name: str, digest: str) -> Path:
         with suppress(NotFound):
             _keep_source(cache, name)
     if not _is_intact(folder, digest):
+        reference = f"uv:{name}@sha256:{digest}"
+        released = json.loads(Path(__file__).with_name("released.json").read_bytes())
+        release = " or ".join(f"release {one}" for one in released if reference in released[one]) or "that release"
         raise Unavailable(
-            f"uv:{name}@sha256:{digest} is of another release, and its files are not on this machine: run "
-            f"`polyshare env install {name}` of that release here, or copy {folder} from a machine that has it"
+            f"{reference} is of another release, and its files are not on this machine: run "
+            f"`polyshare env install {name}` of {release} here, or copy {folder} from a machine that has it"
         )
     return folder
 

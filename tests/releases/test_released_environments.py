@@ -1,0 +1,24 @@
+"""A machine without the environment of an older model names the release to install."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from polyshare.errors import Unavailable
+from polyshare.sandbox.environment import names, prepare, resolve
+from tests.support import releases
+
+LIST = "from polyshare.sandbox.environment import *; print(*(resolve(f'uv:{name}') for name in names()))"
+
+
+@pytest.mark.parametrize("commit", [commit for number, commit in releases.RELEASES.items() if number > 1])
+def test_missing_environment_names_its_release(commit: str, tmp_path: Path) -> None:
+    released = subprocess.check_output([sys.executable, "-c", LIST], env=releases.environ(commit), text=True).split()
+    assert released
+    for reference in set(released) - {resolve(f"uv:{name}") for name in names()}:
+        with pytest.raises(Unavailable, match=commit[:7]):
+            prepare(reference, tmp_path)
