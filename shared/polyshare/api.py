@@ -920,6 +920,8 @@ class JobDocument(Struct, kw_only=True):
     channels: dict[str, list[dict[str, Any]]] = {}
     gate: str | None = None
     """The gate's environment; only of translations."""
+    verifier: str | None = None
+    """The same as gate."""
     translate: dict[str, Any] | UnsetType = UNSET
     """Options; only of translations."""
     traceparent: str = ""

@@ -21,7 +21,7 @@ def audit_ledger(out: Output, rpc: str | None) -> int:
     from polyshare.verify import prove_with
 
     with out.client() as client:
-        root = client.profile.trust_root()
+        root = client.trusted().trust_root()
         if root is None:
             raise Misconfigured("you trust no ledger yet: polyshare trust pin")
         if rpc:

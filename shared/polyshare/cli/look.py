@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 from typing import Any
 
 import click
@@ -10,7 +11,7 @@ import click
 from polyshare.cli.document import describe, print_document, print_lineage
 from polyshare.cli.output import Output, echo, fields, following, heading, label, next_page, table, when, with_json
 from polyshare.domain.manifest import LIST
-from polyshare.errors import printable
+from polyshare.errors import NotFound, printable
 from polyshare.verify.document import files_of
 
 
@@ -91,6 +92,9 @@ def show(out: Output, ref: str, files: bool, kserve: bool) -> None:
         document = client.document(ref)
         contract = client.contract(document.id)
         moves = client.aliases(document.id).moves if document.name else []
+        conformance = None
+        with suppress(NotFound):  # a registry of 2ee372d lacks the route
+            conformance = client.conformance(document.id) if out.as_json else None
     aliases = current_aliases(moves, document.id)
 
     def print_text() -> None:
@@ -122,7 +126,7 @@ def show(out: Output, ref: str, files: bool, kserve: bool) -> None:
         if document.state != "failed" and listed:
             following(f"polyshare fetch {document.id}")
 
-    out.answer({"asset": document, "contract": contract, "aliases": aliases}, print_text)
+    out.answer({"asset": document, "contract": contract, "aliases": aliases, "conformance": conformance}, print_text)
 
 
 def _list_files(out: Output, ref: str) -> None:

@@ -215,6 +215,8 @@ class Workbench:
                 raise NotRun(f"the run left no usable answer: {error.message}") from error
         return collected
 
+    lay, take = add, collect  # their names in 298dfcf
+
     def read(self, path: Path, kind: type[_T]) -> _T:
         """Read a JSON document that a program wrote."""
         try:

@@ -65,7 +65,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         traceparent=row.traceparent or "",
     )
     if row.action is Action.TRANSLATE:
-        document.gate = request["gate"]
+        document.gate = document.verifier = request["gate"]
         document.translate = {name: request[name] for name in ("opset", "dtype", "example") if name in request}
     return document
 

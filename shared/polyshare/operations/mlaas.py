@@ -23,7 +23,7 @@ from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
 from polyshare.operations import fetch_asset as fetch
 from polyshare.operations import mlaas_api as mlaas
-from polyshare.operations.access import find, note, organisation_of, readable
+from polyshare.operations.access import find, has_address, note, organisation_of, readable
 from polyshare.operations.models import register_imported, register_model
 from polyshare.operations.prove import contract
 from polyshare.operations.register import confirm, uploading
@@ -279,7 +279,7 @@ def at_address(ports: Ports, caller: Caller, address: str, type: str | None = No
         row = find_asset(
             connection,
             sa.select(assets).where(
-                assets.c.address == address.lower(), assets.c.kind.in_(kinds), readable(caller, ports.clock.now())
+                has_address(address.lower()), assets.c.kind.in_(kinds), readable(caller, ports.clock.now())
             ),
         )
     if row is None:

@@ -48,6 +48,7 @@ _CHOICES = (  # settings of the environment
     "inbox_role",
     "sts_endpoint",
     "hosts",
+    "sweep_seconds",
     "job_seconds",
     "job_limits",
     "job_maxima",
@@ -61,7 +62,6 @@ _CHOICES = (  # settings of the environment
 )
 _LEAST_SPACE = 256 * 1024 * 1024  # minimum free disk space to start, in bytes
 _CHECKPOINT_SECONDS = 60.0
-_SWEEP_SECONDS = 2.0
 _LOG_SECONDS = 10.0
 _DEPLOY_SECONDS = 120.0
 
@@ -116,7 +116,8 @@ class Stack:
         token = self.keyring.read("event_token")
         if self.address is not None:
             self.supervisor.start(caddy.service(self.layout, self.address, self.ports, self.functions_port))
-        self._timer.every(_SWEEP_SECONDS, lambda: post_sweep(self.functions_url, token))
+        settings = Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})
+        self._timer.every(max(settings.sweep_seconds, 0.1), lambda: post_sweep(self.functions_url, token))
         self._timer.every(_CHECKPOINT_SECONDS, self._checkpoint)
         self._timer.every(_LOG_SECONDS, self._sign_newest_block)
 

@@ -31,6 +31,7 @@ from polyshare.api import AssetDocument, LedgerProof
 from polyshare.errors import Invalid, Mismatch, PolyshareError
 from polyshare.ledger.record import REVOCATION
 from polyshare.ports import TrustRoot, Validators
+from polyshare.verify.document import content_of
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
@@ -40,8 +41,10 @@ from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
 
 if TYPE_CHECKING:
-    from polyshare.client import Client
+    from polyshare.client import Client, Profile
     from polyshare.transport.progress import Progress
+
+Found = LocalFiles  # its name in 298dfcf
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,30 +78,51 @@ def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
 
 def verify(
     path: Path,
-    trust_root: TrustRoot | None,
+    trust_root: TrustRoot | Profile | None = None,
     *,
     client: Client | None = None,
     source: ProofSource | None = None,
     proof: Path | None = None,
     progress: Progress | None = None,
+    profile: Profile | None = None,
+    rpc: str | None = None,
 ) -> Report:
     """Verify a fetched folder, a file in one, or any file or folder.
 
     Its document is polyshare.json, the file `proof`, or what the registry (`client`) finds by the content. Raises
     Invalid if `path` does not exist.
     """
+    if client is not None and client.profile in (trust_root, profile):
+        trust_root = client.trusted()
     found = identify(path, client, progress, proof)
     if found.document is None:
         return Report(str(path), tuple(found.checks))
-    return verify_document(found, trust_root, source=source, path=str(path))
+    return verify_document(found, trust_root, source=source, path=str(path), profile=profile, rpc=rpc)
 
 
 def verify_document(
-    found: LocalFiles, trust_root: TrustRoot | None, *, source: ProofSource | None = None, path: str = ""
+    found: LocalFiles,
+    trust_root: TrustRoot | Profile | None = None,
+    *,
+    source: ProofSource | None = None,
+    path: str = "",
+    profile: Profile | None = None,
+    rpc: str | None = None,
 ) -> Report:
-    """Run steps 2 to 11, which need no files. `found` must have a document."""
+    """Run steps 2 to 11, which need no files. `found` must have a document.
+
+    A profile, in either place, gives its trust root, and its node as the source. `rpc` is the URL of another node.
+    """
     assert found.document is not None
+    trust_root = trust_root or profile
+    if trust_root is not None and not isinstance(trust_root, TrustRoot):
+        trust_root, rpc = trust_root.trust_root(), rpc or trust_root.rpc
+    if source is None and rpc and trust_root is not None:
+        source = node_source(rpc, trust_root)
     steps = Steps(found.document, list(found.checks), trust_root)
+    content = content_of(found.document)
+    if found.content_root is not None and (content is None or found.content_root.hex() != content.root):
+        steps.add("files", Outcome.REFUTED, "the files have another content root than the document")
     if not steps.check_document() or trust_root is None:
         return Report(path, tuple(steps.checks), found.document)
     newest = _newest(found.document, trust_root, source, steps)

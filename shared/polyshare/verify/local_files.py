@@ -32,6 +32,7 @@ class LocalFiles:
 
     document: AssetDocument | None
     checks: Sequence[Check]
+    content_root: bytes | None = None  # of files that the caller hashed, to be compared with the document
 
 
 def identify(path: Path, client: Client | None, progress: Progress | None, document: Path | None = None) -> LocalFiles:

@@ -23,6 +23,8 @@ class Outcome(enum.StrEnum):
     PROVEN = "proven"
     REFUTED = "refuted"
     OPEN = "open"
+    ESTABLISHED = PROVEN  # the names in 298dfcf
+    FAILED = REFUTED
 
 
 @dataclass(frozen=True, slots=True)
