@@ -1,0 +1,35 @@
+"""The public interface only grows. tests/vectors/interface has that of each release, and never changes."""
+
+import re
+
+import pytest
+
+from polyshare.cli.hardware import run
+from polyshare.jobs import environment
+from tests.support.interface import broken, interface, parse
+from tests.support.paths import ROOT, VECTORS
+
+RELEASES = {path.stem: parse(path.read_text()) for path in sorted((VECTORS / "interface").glob("*.txt"))}
+# They let readers of a model test guesses about the files of its private ancestors.
+WITHDRAWN = re.compile(r".*(/lineage answer\.|answer\.lineage|api\.Relative).*: (salt|content_root)")
+# That place takes a profile and a trust root alike, and both names work as keywords.
+RENAMED = {f"polyshare.verify.{name}(): 2=profile" for name in ("verify", "verify_document")}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_nothing_of_a_release_is_gone(release):
+    found = broken(RELEASES[release], interface(ROOT, RELEASES[release]))
+    assert [one for one in found if not WITHDRAWN.fullmatch(one) and one not in RENAMED] == []
+
+
+def test_removed_and_newly_required_flags_are_noticed(monkeypatch):
+    monkeypatch.setattr(run, "params", [one for one in run.params if one.name != "gpu"])
+    monkeypatch.setattr(next(one for one in run.params if one.name == "output"), "required", True)
+    found = broken(RELEASES["2ee372d"], interface(ROOT, RELEASES["2ee372d"]))
+    assert found == ["polyshare run: --gpu", "polyshare run: --output!"]
+
+
+@pytest.mark.parametrize("build", ["", "-gpu", "-migraphx", "-openvino"])
+def test_gate_has_its_former_name_too(build):
+    former, present = (environment.digest_of(environment.resolve(f"uv:{name}{build}")) for name in ("verify", "gate"))
+    assert former == present
