@@ -116,7 +116,7 @@ def verify_document(
     assert found.document is not None
     trust_root = trust_root or profile
     if trust_root is not None and not isinstance(trust_root, TrustRoot):
-        trust_root, rpc = trust_root.trust_root(), rpc or trust_root.rpc
+        rpc, trust_root = rpc or trust_root.rpc, trust_root.trust_root()
     if source is None and rpc and trust_root is not None:
         source = node_source(rpc, trust_root)
     steps = Steps(found.document, list(found.checks), trust_root)
