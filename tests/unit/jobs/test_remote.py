@@ -11,8 +11,6 @@ import pytest
 from polyshare.jobs import remote
 from polyshare.jobs.job import Job
 
-JOB = Job("j", 1, "ingest", "http://localhost", "token", time.time() + 1000)
-
 
 def client(answers: list[httpx.Response | None]) -> httpx.Client:
     def answer(request: httpx.Request) -> httpx.Response:
@@ -40,6 +38,7 @@ def test_request_that_outlasts_the_patience_is_repeated(
     monkeypatch.setattr(time, "monotonic", lambda real=time.monotonic: real() * 1000)  # 0.1 s count as 100
     monkeypatch.setattr(remote.Remote, "_sleep", lambda self, seconds: None)
     answers = [None, httpx.Response(200, json={})]
+    job = Job("j", 1, "ingest", "http://localhost", "token", time.time() + 1000)
     with client(answers) as http:
-        act(remote.Remote(JOB, http), http)
+        act(remote.Remote(job, http), http)
     assert not answers
