@@ -199,7 +199,9 @@ class Function:
             log.route = routes[method].path
             log.add_parameters(parameters)
             return await self._call(routes[method], request, headers, parameters)
-        methods = {*routes, "OPTIONS", *(["HEAD"] if "GET" in routes else []), *(["POST"] if path == "/" else [])}
+        methods = {*routes, "OPTIONS", *(["HEAD"] if "GET" in routes else [])}
+        if path == "/" and self.on_event is not None:
+            methods.add("POST")
         allow = {"allow": ", ".join(sorted(methods))}
         if method == "OPTIONS":
             return Response(status_code=204, headers=allow)

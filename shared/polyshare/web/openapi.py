@@ -247,6 +247,8 @@ def _failures(function: Function, route: Route) -> set[int]:
         failures |= {403, 404, 409, 410, 422}
     if "{ref}" in route.path or "{id}" in route.path or "asset" in route.query or _names_assets(route.body):
         failures |= {403, 404, 409, 410}
+    if "{" in route.path:
+        failures |= {404}
     if route.auth == "user":
         failures |= {403}
     if any("files" in f.name or f.name == "source" for f in _fields(route)):
