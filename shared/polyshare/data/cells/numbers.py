@@ -49,7 +49,7 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
     found = None
     if cells.type != pa.string():
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
-    elif _point_is_decimal(table, options):
+    elif _assumed(table, options, has_commas=False) == ".":
         found = _plain(cells, room)
     found = found or _spelled(table, name, options)
     codes = [float(word) for word in options.missing or () if re.fullmatch(r"-?(\d+\.?\d*|inf)", word)]
@@ -111,10 +111,6 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
         parsed[flags(pc.match_substring_regex(values, f"^{sign}inf(inity)?$")) & ~missing] = infinity
     others = np.flatnonzero((np.isnan(parsed) & ~missing)[codes])
     return Numbers((parsed / 100 if unit == "%" else parsed)[codes], others, unit, assumed, ambiguous)
-
-
-def _point_is_decimal(table: Table, options: Options) -> bool:
-    return _assumed(table, options, has_commas=False) == "."
 
 
 def _assumed(table: Table, options: Options, *, has_commas: bool) -> str:
