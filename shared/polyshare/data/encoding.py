@@ -141,7 +141,7 @@ def days_of(table: Table, name: str, trained: str | None, options: Options) -> n
     differs = np.any([(found.days[other] != days) & ~found.missing for other in fitting], axis=0)
     if order is None and differs.any():
         raise Unreadable(
-            f"{table.where(int(np.argmax(differs[found.codes])), name)}: day, month and year can't be told apart. "
+            f"{table.where(int(np.argmax(differs[found.codes])), name)}: the order of day and month is ambiguous. "
             f"Choose with --param {' or '.join(f'dates={one}' for one in fitting)}"
         )
     return np.asarray(days[found.codes])
