@@ -13,7 +13,7 @@ from polyshare.verify.document import content_of
 from polyshare.verify.signature import NAMESPACE, parse_key, training_root
 
 if TYPE_CHECKING:
-    from polyshare.client import Client
+    from polyshare.client.methods.reading import Reading
 
 _SECONDS = 120  # to enter a passphrase, or to touch a token
 
@@ -32,7 +32,7 @@ def sign(key: Path, statement: bytes) -> str:
     return "".join(line for line in done.stdout.decode().splitlines() if not line.startswith("-----"))
 
 
-def pin_training(client: Client, request: RegisterModel, source: str | None) -> bytes:
+def pin_training(client: Reading, request: RegisterModel, source: str | None) -> bytes:
     """The root of a training to sign: see `training_root`. `source` is the content root of its code.
 
     Inputs are verified and named by their ids, the environment by its digest: so the registry can't choose others.
@@ -60,3 +60,9 @@ def pin_training(client: Client, request: RegisterModel, source: str | None) -> 
             "source": source,
         }
     )
+
+
+def signer(organisation: str | None) -> str:
+    if organisation is None:
+        raise Misconfigured("to sign, name your organisation")
+    return organisation

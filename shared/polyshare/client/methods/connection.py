@@ -1,0 +1,36 @@
+"""The profile and connections that all methods use."""
+
+from __future__ import annotations
+
+import ssl
+from types import TracebackType
+from typing import TYPE_CHECKING, Self
+
+from polyshare.client.endpoint import Endpoint
+from polyshare.client.profile import Profile
+from polyshare.transport.connections import Connections
+
+if TYPE_CHECKING:
+    pass
+
+
+class Connection:
+    def __init__(self, profile: Profile | None = None, *, url: str | None = None, token: str = "") -> None:
+        """Pass a profile, or a URL template and a token. The default is the saved profile."""
+        self.profile = profile or (Profile(url, token) if url else Profile.read())
+        authority = self.profile.authority or None
+        self._connections = Connections(
+            https_only=self.profile.url.startswith("https://"),
+            tls=lambda: ssl.create_default_context(cadata=authority),
+        )
+        self._endpoint = Endpoint(self.profile, self._connections)
+        self._successor: Profile | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._connections.close()

@@ -1,0 +1,215 @@
+"""Documents and files, checked against the ledger."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from polyshare import api
+from polyshare.client.methods.queries import Queries
+from polyshare.client.notebook import default_progress
+from polyshare.client.profile import Profile
+from polyshare.domain.assets import Kind
+from polyshare.domain.training_log import read_metrics
+from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
+from polyshare.ports import Log, Validators
+from polyshare.transport.progress import Progress
+
+if TYPE_CHECKING:
+    from polyshare.client.download import Fetched
+    from polyshare.client.reader import File
+    from polyshare.domain.listing import Listed, Listing
+    from polyshare.translation.certificate import Certificate
+    from polyshare.verify import ProofSource, Report
+
+_ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof
+_NEW_SECONDS = 3600.0  # later, an asset that isn't on the ledger has a problem that does not pass soon
+
+
+class Reading(Queries):
+    def fetch(
+        self,
+        ref: str | api.AssetDocument,
+        folder: str | PathLike[str],
+        *,
+        paths: Sequence[str] = (),
+        part: str = "main",
+        force: bool = False,
+        progress: Progress | None = None,
+    ) -> Fetched:
+        """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
+
+        The document is first checked against the pinned ledger; raises Mismatch if that fails. `part` is main, source
+        (the training code) or report. `paths` are files, folders or patterns such as *.csv, if not all files are
+        wanted; the saved document then proves them without listing the others. `force` overwrites existing files.
+        """
+        from polyshare.client.download import fetch
+
+        progress = progress or default_progress()
+        document = self.checked_document(ref, proven=False)  # `verify` says what is open
+        return fetch(self._endpoint, document, Path(folder), paths, part=part, force=force, progress=progress)
+
+    def files(self, ref: str | api.AssetDocument) -> Listing:
+        """The files of an asset, sorted by path, checked against the ledger. Each has a path, a size and a SHA-256."""
+        from polyshare.client.download import open_listing
+
+        return open_listing(self._endpoint, self.checked_document(ref))
+
+    def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
+        """Open a file of an asset for reading. Only the parts that are read are downloaded, and each is verified.
+
+        `path` can also be one of `files(ref)`, which saves reading the list again.
+
+        with client.open("acme/digits@3", "train/digits.csv") as file: header = file.readline()
+        """
+        from polyshare.client.download import open_listing
+        from polyshare.client.reader import File, Reader
+
+        if isinstance(ref, api.AssetDocument) and not isinstance(path, str):
+            document = ref  # `files` has checked it
+        else:
+            document = self.checked_document(ref)
+        listing = open_listing(self._endpoint, document) if isinstance(path, str) else [path]
+        found = next((file for file in listing if path in (file, file.path)), None)
+        if found is None:
+            raise Invalid(f"{document.id} has no file {path!r}: polyshare show {document.id} --files lists them")
+        return File(Reader(self._endpoint, document.id, found), 1 << 20)
+
+    def log(self, ref: str) -> str:
+        """The log of a finished job, or the newest 16 KiB of a running one's. Very long logs lack their middle."""
+        status = self.status(ref)
+        if not (status.finished and status.report):
+            return status.log_tail
+        with tempfile.TemporaryDirectory(prefix="polyshare-log-") as folder:
+            self.fetch(status.id, folder, part="report")
+            return "\n".join(path.read_text("utf-8", "replace") for path in sorted(Path(folder).glob("*.log")))
+
+    def metrics(self, ref: str) -> Sequence[dict[str, float]]:
+        """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]. They can be NaN."""
+        return tuple(read_metrics(self.log(ref)))
+
+    def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:
+        """The newest ONNX translation of a model. Raises Mismatch if the registry names that of another model."""
+        from polyshare.ledger.record import Record
+
+        model = self.checked_document(ref)
+        newest = self.status(model.id).translation
+        if newest is None:
+            return None
+        document = self.checked_document(newest)
+        record = Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record))
+        if bytes.fromhex(model.address[2:]) not in record.parents:
+            raise Mismatch(f"the registry's translation of {model.id} was made from another model")
+        return document
+
+    def certificate(self, ref: str) -> Certificate:
+        """How closely a translation agrees with its model. `ref` is the translation, or a model with one."""
+        from polyshare.translation.certificate import decode
+
+        document = self.translation(ref) or self.checked_document(ref)
+        if document.kind != "translation":  # a model can contain any file
+            raise Conflict(f"{ref} has no translation: polyshare translate {ref} --wait")
+        with self.open(document, "certificate.json") as file:
+            return decode(file.read())
+
+    def checked_document(self, ref: str | api.AssetDocument, *, proven: bool = True) -> api.AssetDocument:
+        """An asset's document with its proof, checked against the pinned ledger. Raises Mismatch if it is wrong.
+
+        Waits up to 15 seconds until a new asset is on the ledger. Raises Conflict if it is not proven then, unless
+        `proven` is False or no ledger is pinned.
+        """
+        from polyshare.verify import LocalFiles, verify_document
+        from polyshare.verify.document import content_of
+
+        document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
+        is_new = document.result is not None or document.created > time.time() - _NEW_SECONDS  # trainings take days
+        end = time.monotonic() + _ANCHOR_SECONDS if is_new else 0.0
+        while not _is_anchored(document) and time.monotonic() < end:
+            time.sleep(0.5)
+            document = self.document(document.id)
+        document.proof = None  # it was not compared with what is known of the ledger
+        with suppress(NotFound, Unavailable):  # nothing is proven then, but nothing refuted either
+            document.proof = self.prove(document.address)
+        content = content_of(document)
+        if content is not None and content.total is not None:
+            raise Mismatch(
+                f"nothing was fetched: the registry's document of {document.id} lists only some of the files"
+            )
+        source = self.proofs()
+        known = source if source.trusted else None  # otherwise the document has the registry's newest proof
+        report = verify_document(LocalFiles(document, ()), self.trusted().trust_root(), source=known)
+        for check in report.checks:
+            if check.outcome == "refuted" and check.needed and check.name != "revocation":
+                detail = f"the registry's document of {document.id} is wrong: {check.detail}"
+                raise Mismatch(f"nothing was fetched: {detail}")
+        if proven and self.profile.trust_root() is not None:
+            done = {check.name for check in report.checks if check.outcome == "proven"}
+            if not done.issuperset(("ledger", "result") if document.result else ("ledger",)):
+                others = "content", "signature"
+                why = (one.detail for one in report.checks if one.outcome == "open" and one.name not in others)
+                raise Conflict(f"{document.id} is not proven yet: {next(why, 'the registry sent no proof')}")
+        document.revoked = report.revoked or document.revoked  # the ledger's word, if the registry hides it
+        return document
+
+    def prove(self, address: str) -> api.LedgerProof:
+        """Prove the current state of a contract and of its ancestors. Raises NotFound if it isn't on the ledger yet.
+
+        Raises Mismatch if the ledger's log no longer has what it had before, or shows an older state.
+        """
+        from polyshare.client.memory import Memory
+        from polyshare.ledger.headers import Header
+
+        pinned = self.profile.trust_root()
+        finality = pinned.finality if pinned is not None else None
+        since = finality.block if isinstance(finality, Validators) else 0
+        memory = Memory(finality.key) if isinstance(finality, Log) else None
+        query = {"pinned": since, "logged": memory.size if memory else 0}
+        proof = self._endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
+        if memory and proof.log:
+            memory.extend(proof.log, Header(proof.block.header).time)
+        return proof
+
+    def verify(self, path: str | PathLike[str], *, rpc: str | None = None, progress: Progress | None = None) -> Report:
+        """Identify a file or folder and check what is claimed of it, with the newest proof that the registry has.
+
+        `rpc` is the URL of a ledger node to ask for that proof instead.
+        """
+        from polyshare.verify import node_source, verify
+
+        root = self.trusted().trust_root()
+        source = node_source(rpc, root) if rpc and root else self.proofs()
+        return verify(Path(path), root, client=self, source=source, progress=progress or default_progress())
+
+    def trusted(self) -> Profile:
+        """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
+        from polyshare.client.successor import follow
+
+        if self._successor is None and (found := follow(self.profile, self.chain)) is not self.profile:
+            self._successor = found
+        return self._successor or self.profile
+
+    def proofs(self) -> ProofSource:
+        """The registry as a source of proofs; or the profile's node, if the trust root names nobody else to trust."""
+        from polyshare.verify import ProofSource, node_source
+
+        profile = self.trusted()
+        root = profile.trust_root()
+        if root is not None and root.finality is None and profile.rpc:
+            return node_source(profile.rpc, root)
+
+        def prove(document: api.AssetDocument) -> api.LedgerProof:
+            proof = self.prove(document.address)
+            with suppress(PolyshareError):  # the document may be older than attestations on the ledger
+                document.attestations = self.document(document.id).attestations
+            return proof
+
+        return ProofSource(prove)
+
+
+def _is_anchored(document: api.AssetDocument) -> bool:
+    return document.anchored and (document.result is None or document.result.anchored)

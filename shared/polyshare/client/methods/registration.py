@@ -1,0 +1,287 @@
+"""Registration of datasets, models and translations."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Mapping, Sequence
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+from polyshare import api
+from polyshare.client.methods.reading import Reading
+from polyshare.client.notebook import default_progress
+from polyshare.domain.assets import Visibility
+from polyshare.domain.values import flat_parameters
+from polyshare.errors import Invalid, Misconfigured
+from polyshare.transport.progress import Progress
+
+if TYPE_CHECKING:
+    from polyshare.transport.folder import Source
+
+
+class Registration(Reading):
+    def add_dataset(
+        self,
+        path: str | PathLike[str],
+        *,
+        name: str | None = None,
+        organisation: str | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        visibility: Visibility = Visibility.ORGANISATION,
+        split: str | None = None,
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register a file or a folder as a dataset. After an interruption, the same call resumes the upload.
+
+        `path` can also be a URL that fsspec supports, such as hf://datasets/org/name or https://…#sha256=<hex>.
+        `name` is a name or organisation/name. `split` sorts files into train/ and test/: a fraction such as 0.2, or
+        test=GLOB. `sign` is the file of an Ed25519 SSH key: its signature shows that the registry changed nothing.
+        """
+        from polyshare.client import origin
+        from polyshare.transport import folder
+
+        progress = progress or default_progress()
+        with origin.local(path, progress) as (found, fields):
+            sources = folder.hash_sources(found, progress)
+            fields = _with_card({**fields, **(metadata or {})}, sources, progress)
+            if split is not None:
+                sources = folder.split(sources, split)
+            owner, short = self._owner(name, organisation)
+            fields = _signed("dataset", owner, short, fields, lambda: _root(sources), sign)
+            sources = folder.pack(sources)
+            request = api.RegisterDataset(
+                organisation=owner,
+                name=short,
+                metadata=fields,
+                visibility=visibility,
+                files=_files(sources),
+            )
+            return self._register("register_dataset", "/", request, sources, progress)
+
+    def import_model(
+        self,
+        path: str | PathLike[str],
+        *,
+        trained_on: tuple[str, ...] = (),
+        name: str | None = None,
+        organisation: str | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        visibility: Visibility = Visibility.ORGANISATION,
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register a model that was trained elsewhere. It is always labelled as imported.
+
+        Unless `metadata` has a framework, it is detected. `path` and `sign` are as for `add_dataset`.
+        """
+        from polyshare.client import origin
+        from polyshare.translation.translators import framework_of
+        from polyshare.transport import folder
+
+        progress = progress or default_progress()
+        with origin.local(path, progress) as (found, fields):
+            sources = folder.hash_sources(found, progress)
+            owner, short = self._owner(name, organisation)
+            if framework := framework_of(found):
+                fields["framework"] = framework
+            fields = _with_card({**fields, **(metadata or {})}, sources, progress)
+            fields = _signed("imported_model", owner, short, fields, lambda: _root(sources), sign)
+            sources = folder.pack(sources)
+            request = api.RegisterImportedModel(
+                organisation=owner,
+                name=short,
+                metadata=fields,
+                visibility=visibility,
+                files=_files(sources),
+                trained_on=list(trained_on),
+            )
+            return self._register("register_model", "/imported", request, sources, progress)
+
+    def add_model(
+        self,
+        *,
+        dataset: str | None = None,
+        inputs: Mapping[str, str] | None = None,
+        image: str | None = None,
+        like: str | None = None,
+        source: str | PathLike[str] | None = None,
+        program: str | None = None,
+        parameters: Mapping[str, Any] | None = None,
+        name: str | None = None,
+        organisation: str | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        visibility: Visibility = Visibility.ORGANISATION,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
+        cpus: int | None = None,
+        gpus: int | None = None,
+        gpu_type: str | None = None,
+        allow_revoked: bool = False,
+        translate: bool = True,
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register a model and train it with `program` from `source`, or with the image's own trainer.
+
+        `inputs` has datasets, and models to start from, by channel. `memory` and `disk` are in bytes. `like` is a model
+        whose inputs, image, code, parameters and limits are used where none are given here; without a `name`, the new
+        model is its next version. `sign` is as for `add_dataset`. A list or tuple in `parameters` becomes JSON text.
+
+        client.add_model(like="acme/digits", parameters={"max_iter": 500})
+        """
+        progress = progress or default_progress()
+        sources: list[Source] = []
+        if source is not None:
+            from polyshare.transport import folder
+
+            sources = folder.hash_sources(Path(source), progress)
+        given: dict[str, Any] = {
+            "image": image,
+            "source": _files(sources),
+            "program": program,
+            "seconds": seconds,
+            "memory": memory,
+            "disk": disk,
+            "cpus": cpus,
+            "gpus": gpus,
+            "gpu_type": gpu_type,
+        }
+        if dataset is not None or inputs:
+            given |= {"dataset": dataset, "inputs": dict(inputs or {})}
+        known: dict[str, Any] = {"parameters": {}}
+        source_root = None
+        if like is not None:
+            from polyshare.client.like import request_of
+
+            document = self.document(like) if sign is None else self.checked_document(like)
+            known = request_of(self._endpoint, document)
+            source_root = document.request.request["source"] if document.request else None
+            name, organisation = name or document.name, organisation or document.organisation
+        known |= {field: value for field, value in given.items() if value not in (None, [])}
+        if "image" not in known:
+            raise Invalid("a training needs an image, such as uv:sklearn")
+        owner, short = self._owner(name, organisation)
+        request = api.RegisterModel(
+            **{**known, "parameters": known["parameters"] | flat_parameters(parameters or {})},
+            organisation=owner,
+            name=short,
+            metadata=dict(metadata or {}),
+            visibility=visibility,
+            allow_revoked=allow_revoked,
+            translate=translate,
+        )
+        if sign is not None:
+            from polyshare.client.signing import pin_training
+
+            code = _root(sources).hex() if sources else source_root
+            root = pin_training(self, request, code)
+            request.metadata = _signed("model", owner, short, request.metadata, lambda: root, sign)
+        return self._register("register_model", "/", request, sources, progress)
+
+    def translate(
+        self,
+        model: str,
+        *,
+        example: str | PathLike[str] | None = None,
+        opset: int | None = None,
+        dtype: Literal["float32", "float64"] | None = None,
+        allow_revoked: bool = False,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
+    ) -> api.Registered:
+        """Translate a trained model to ONNX. Returns the existing translation if there is one.
+
+        The translation is compared on the model's own dataset, or on `example`: rows like those that the model is used
+        on, as a file, a folder or a registered dataset. A file is registered for it. `dtype` is the type of
+        floating-point inputs; the default is the type in which the model computes. `seconds`, `memory` and `disk`
+        (bytes) replace the default limits. The translation fails if the example can't be read.
+        """
+        if example is not None and Path(example).exists():
+            example = self.add_dataset(example).id
+        reference = None if example is None else str(example)
+        body = api.Translate(
+            model=model,
+            example=reference,
+            opset=opset,
+            dtype=dtype,
+            allow_revoked=allow_revoked,
+            seconds=seconds,
+            memory=memory,
+            disk=disk,
+        )
+        return self._endpoint.call("POST", "translate", "/", api.Registered, body, key=secrets.token_hex(16))
+
+    def _register(
+        self, function: str, path: str, request: object, sources: Sequence[Source], progress: Progress
+    ) -> api.Registered:
+        from polyshare.client.upload import register
+
+        return register(self._endpoint, function, path, request, sources, progress)
+
+    def _owner(self, name: str | None, organisation: str | None) -> tuple[str | None, str | None]:
+        """Split `org/name`; the default organisation is that of the profile."""
+        if name is not None and "/" in name:
+            owner, _, name = name.partition("/")
+            if organisation not in (None, owner):
+                raise Misconfigured(f"the name has organisation {owner!r}, but organisation is {organisation!r}")
+            return owner, name
+        return organisation or self.profile.organisation, name
+
+
+def _with_card(metadata: Mapping[str, Any], sources: Sequence[Source], progress: Progress) -> dict[str, Any]:
+    """The metadata with the fields of README.md. The registry can't add them to signed metadata."""
+    from polyshare.domain.card import CARD_NAMES, Card
+
+    card = Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
+    if card.problem:
+        progress.note(card.problem)
+    return {**metadata, **card.metadata(metadata)}
+
+
+def _signed(
+    kind: str,
+    organisation: str | None,
+    name: str | None,
+    metadata: Mapping[str, Any],
+    root: Callable[[], bytes],
+    key: str | PathLike[str] | None,
+) -> dict[str, Any]:
+    """The metadata with the registrant's signature over all of it and the content's root, if there is a key."""
+    if key is None:
+        return dict(metadata)
+    from polyshare.client.signing import sign, signer
+    from polyshare.verify.signature import FIELD, statement
+
+    return {**metadata, FIELD: sign(Path(key), statement(kind, signer(organisation), name, metadata, root()))}
+
+
+def _root(sources: Sequence[Source]) -> bytes:
+    from polyshare.domain.manifest import content_root
+
+    return content_root(sorted((source.entry for source in sources), key=lambda entry: entry.path.encode()))
+
+
+def _files(sources: Sequence[Source]) -> list[api.File]:
+    if not sources:
+        return []
+    from polyshare.transport.folder import manifest_of
+
+    manifest = manifest_of(sources)
+    data: dict[str, bytes] = {}
+    is_small = manifest.size <= api.MAX_INLINE_BYTES and len(sources) <= api.MAX_INLINE_FILES
+    if is_small and not manifest.is_packed:  # other files go to the store
+        data = {source.path: source.read() for source in sources}
+    return [
+        api.File(
+            path=e.path,
+            size=e.size,
+            digest=str(e.digest),
+            parts=[part.hex() for part in e.parts] if len(e.parts) > 1 else [],
+            data=data.get(e.path),
+        )
+        for e in manifest.entries
+    ]
