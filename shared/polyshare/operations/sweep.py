@@ -20,7 +20,7 @@ from polyshare.jobs.job import RunState
 from polyshare.operations import inbox as drops
 from polyshare.operations.attempts import ATTEMPTS, start
 from polyshare.operations.cancel import abandon
-from polyshare.operations.govern import finish_erasing
+from polyshare.operations.erasure import finish_erasing
 from polyshare.operations.register import acknowledge
 from polyshare.operations.results import fail, finish
 from polyshare.telemetry.port import Silent
