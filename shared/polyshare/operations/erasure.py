@@ -14,6 +14,8 @@ from polyshare.operations.jobs import uploads_of
 from polyshare.operations.uploads import below, forget_parts, parts_key, prefix
 from polyshare.ports import Bucket
 
+ERASURE_COMPLETE = "erasure complete"  # a stage
+
 
 def finish_erasing(ports: Ports, asset: str) -> None:
     """Delete an erased asset's files from the store and the journal.
