@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from polyshare.api import LedgerProof
+from polyshare.api import LedgerProof, Listed
 from polyshare.client.memory import Remembered
+from polyshare.client.paging import PAGE, entries
 from polyshare.ledger.record import COUNT, HEAD, next_head
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState, check_block
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from polyshare.client import Client
 
 _NEW_SECONDS = 3600.0  # in which a registered asset gets to the ledger
+_MAX_PENDING = 100_000  # assets that the registry may list beyond those in the proof
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,17 +40,18 @@ class Audit:
 def audit(client: Client, trust_root: TrustRoot, prove: Callable[[bytes], LedgerProof], node: str = "") -> Audit:
     """Compare the registry's lists with the ledger. `prove` makes a proof of a contract; `node` is as in `check_block`.
 
-    Raises Mismatch or Invalid for a forged proof.
+    Raises Mismatch or Invalid for a forged proof, Mismatch for a list that does not end.
     """
     proof = prove(trust_root.registry)
     block = check_block(proof, trust_root, node)
     state = ProvenState(proof, block.header)
     head = state.word(trust_root.registry, HEAD)
     count = int.from_bytes(state.word(trust_root.registry, COUNT), "big")
-    records = {one.number: bytes.fromhex(one.address[2:]) for one in client.records()}
+    limit = count + _MAX_PENDING
+    records = {one.number: bytes.fromhex(one.address[2:]) for one in client.records(limit=limit) if one.number <= count}
     known = Remembered(f"{trust_root.chain_id}-{trust_root.registry.hex()}")
     problems = list(_problems(records, count, head, known))
-    problems += _invented(client, set(records.values()))
+    problems += _invented(client, set(records.values()), limit)
     if not problems:
         known.save(count, head)
     return Audit(count, head.hex(), block.header.time, block.by, problems)
@@ -58,7 +61,7 @@ def _problems(records: dict[int, bytes], count: int, head: bytes, known: Remembe
     """Compare the registry's list of records with the hash chain, and with that of the last audit."""
     if count < known.size:
         yield f"the ledger had {known.size} records before, and now only {count}: somebody REWROTE it"
-    if hidden := count - sum(number <= count for number in records):
+    if hidden := count - len(records):
         first = next(number for number in range(1, count + 1) if number not in records)
         yield f"the registry hides {hidden} of the ledger's {count} records; the first is number {first}"
         return
@@ -71,15 +74,14 @@ def _problems(records: dict[int, bytes], count: int, head: bytes, known: Remembe
         yield "the registry's list has records that the ledger doesn't have"
 
 
-def _invented(client: Client, recorded: set[bytes]) -> Iterator[str]:
+def _invented(client: Client, recorded: set[bytes], limit: int) -> Iterator[str]:
     """Assets in the catalogue that aren't on the ledger, though they had the time."""
-    cursor = None
-    while True:
-        page = client.list(cursor=cursor, limit=100)
-        for one in page.assets:
-            had_time = one.created < time.time() - _NEW_SECONDS
-            if had_time and one.address and bytes.fromhex(one.address[2:]) not in recorded:
-                yield f"{one.id} is in the catalogue, but not on the ledger"
-        cursor = page.cursor
-        if cursor is None:
-            return
+
+    def page(cursor: str | None) -> tuple[list[Listed], str | None]:
+        found = client.list(cursor=cursor, limit=PAGE)
+        return found.assets, found.cursor
+
+    for one in entries(page, "assets", limit):
+        had_time = one.created < time.time() - _NEW_SECONDS
+        if had_time and one.address and bytes.fromhex(one.address[2:]) not in recorded:
+            yield f"{one.id} is in the catalogue, but not on the ledger"

@@ -12,6 +12,8 @@ import pytest
 
 from polyshare import api
 from polyshare.client.audit import Audit, audit
+from polyshare.client.paging import entries
+from polyshare.errors import Mismatch
 from tests.support.world import World
 
 
@@ -23,7 +25,7 @@ class Reader:
         self.hidden: set[int] = set()
         self.invented: list[api.Recorded] = []
 
-    def records(self) -> Iterator[api.Recorded]:
+    def records(self, limit: int = 0) -> Iterator[api.Recorded]:
         page = self.world.get("prove", "/records")
         yield from (one for one in page.records if one.number not in self.hidden)
         yield from self.invented
@@ -86,3 +88,27 @@ def test_rewritten_ledger_is_found(reader: Reader) -> None:
         other.settle()
         assert words in str(run(Reader(other)).problems)
     assert run(reader).problems == [], "the honest history is still remembered"
+
+
+def test_record_beyond_the_proof_excuses_no_asset(reader: Reader) -> None:
+    late = reader.world.dataset(name="late")
+    reader.invented = [api.Recorded(99, str(late.address))]
+    assert run(reader).problems == [f"{late.id} is in the catalogue, but not on the ledger"]
+
+
+def test_endless_catalogue_is_refused(reader: Reader) -> None:
+    class Endless(Reader):
+        def list(self, cursor: str | None = None, limit: int = 100) -> api.Listing:
+            assert int(cursor or 0) < 2000
+            return api.Listing([], str(int(cursor or 0) + 1))
+
+    with pytest.raises(Mismatch, match="list of assets does not end"):
+        run(Endless(reader.world))
+
+
+def test_pages_are_read_until_the_last_or_a_repeated_one() -> None:
+    pages: dict[str | None, tuple[list[int], str | None]] = {None: ([1], "a"), "a": ([], "b"), "b": ([2], None)}
+    assert list(entries(pages.__getitem__, "records", 200)) == [1, 2]
+    pages["b"] = [], "b"
+    with pytest.raises(Mismatch, match="does not end"):
+        list(entries(pages.__getitem__, "records", 10**12))

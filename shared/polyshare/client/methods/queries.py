@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from polyshare import api
 from polyshare.client.endpoint import segment
 from polyshare.client.methods.connection import Connection
+from polyshare.client.paging import entries
 from polyshare.domain.assets import Reference
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Mismatch, Unavailable
-
-if TYPE_CHECKING:
-    pass
 
 _LONG_POLL = 25.0  # seconds
 
@@ -102,12 +99,17 @@ class Queries(Connection):
         """Assets with this content root that the caller can read."""
         return self._endpoint.call("GET", "catalogue", f"/content/{content_root.hex()}", api.Listing)
 
-    def records(self) -> Iterator[api.Recorded]:
-        """The contracts of all assets on the ledger, in any order, according to the registry."""
-        page = api.Records([], "")
-        while page.cursor is not None:
-            page = self._endpoint.call("GET", "prove", "/records", api.Records, query={"cursor": page.cursor or None})
-            yield from page.records
+    def records(self, *, limit: int = 10_000_000) -> Iterator[api.Recorded]:
+        """The contracts of all assets on the ledger, in any order, according to the registry.
+
+        Raises Mismatch if the registry sends further pages after `limit` records.
+        """
+
+        def page(cursor: str | None) -> tuple[Sequence[api.Recorded], str | None]:
+            found = self._endpoint.call("GET", "prove", "/records", api.Records, query={"cursor": cursor})
+            return found.records, found.cursor
+
+        return entries(page, "records", limit)
 
     def trust_root(self) -> api.TrustRootDocument:
         """What the registry says that its verifiers should trust. Compare it with a copy from another source."""

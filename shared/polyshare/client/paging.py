@@ -1,0 +1,25 @@
+"""Reads all pages of a list, from a registry that may never send the last one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import TypeVar
+
+from polyshare.errors import Mismatch
+
+T = TypeVar("T")
+PAGE = 100  # entries; a shorter page counts as this many, so that empty pages reach the limit too
+
+
+def entries(page: Callable[[str | None], tuple[Sequence[T], str | None]], name: str, limit: int) -> Iterator[T]:
+    """`page` returns the entries at a cursor, and the next cursor. Raises Mismatch if pages follow `limit` entries."""
+    cursor, count = None, 0
+    while count <= limit:
+        found, following = page(cursor)
+        yield from found
+        if following is None:
+            return
+        if following == cursor:
+            break
+        cursor, count = following, count + max(len(found), PAGE)
+    raise Mismatch(f"the registry's list of {name} does not end: tell its operator")
