@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from polyshare.api import LedgerProof, SealedHeader
+from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.ledger.headers import Header, confirms, faulty, seal_keys
@@ -22,23 +23,27 @@ from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
 from polyshare.ports import TrustRoot, Validators
 
 MOST_ANCESTORS = 1000
+_MAX_VERSIONS = 10  # later ones in a proof
+_MAX_CHANGES = 100  # of the validators: verifiers accept no more
 _ATTEMPTS = 20
 _BATCH = 100
 _MOST_HEADERS = 99  # after a change of the validators, to confirm it
 
 
 def prove(rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0) -> LedgerProof:
-    """Prove an asset and its ancestors, or the registry, under the newest block.
+    """Prove an asset, its ancestors and its next versions, or the registry, under the newest block.
 
     For QBFT networks, also the changes of the validators after block `since`. Raises NotFound, Unavailable.
     """
     codes = _codes(rpc, trust_root, address)
+    versions = _next_versions(rpc, trust_root, address) if address != trust_root.registry else {}
     for _ in range(_ATTEMPTS):  # the embedded chain only has the state of its newest block
         block = rpc.call("eth_getBlockByNumber", "latest", False)
         at, slots = block["number"], [hexadecimal(RESULT), hexadecimal(REVOCATION)]
         try:
             own = [*slots, *_more_slots(rpc, address, at, is_asset=address != trust_root.registry)]
             calls = [("eth_getProof", (hexadecimal(one), own if one == address else slots, at)) for one in codes]
+            calls += [("eth_getProof", (hexadecimal(one), [*slots, hexadecimal(SUCCESSOR)], at)) for one in versions]
             proofs = [
                 proof for start in range(0, len(calls), _BATCH) for proof in rpc.batch(calls[start : start + _BATCH])
             ]
@@ -55,7 +60,7 @@ def prove(rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0) ->
             return LedgerProof(
                 block=_sealed(header),
                 changes=_changes(rpc, since, header) if header.is_sealed else [],
-                nodes=[*nodes, *dict.fromkeys(codes.values())],
+                nodes=[*nodes, *dict.fromkeys((codes | versions).values())],
             )
     raise Unavailable("the ledger gets new blocks too fast to prove its state")
 
@@ -94,6 +99,28 @@ def _codes(rpc: Rpc, trust_root: TrustRoot, address: bytes) -> dict[bytes, bytes
     return codes
 
 
+def _next_versions(rpc: Rpc, trust_root: TrustRoot, address: bytes) -> dict[bytes, bytes]:
+    """The code of an asset's next versions, up to one that is certainly usable: a training may have failed."""
+
+    def word(contract: bytes, slot: bytes) -> int:
+        return int(rpc.call("eth_getStorageAt", hexadecimal(contract), hexadecimal(slot), "latest"), 16)
+
+    codes: dict[bytes, bytes] = {}
+    for _ in range(_MAX_VERSIONS):
+        if not 0 < (successor := word(address, SUCCESSOR)) < 2**160:
+            break
+        address = successor.to_bytes(20, "big")
+        code = octets(rpc.call("eth_getCode", hexadecimal(address), "latest"))
+        try:
+            definition, _ = record_of(code)
+        except Invalid:
+            break  # not an asset, or the node lags behind
+        codes[address] = code
+        if definition != trust_root.definitions.get(Kind.MODEL) and not word(address, REVOCATION):
+            break
+    return codes
+
+
 def _more_slots(rpc: Rpc, address: bytes, block: str, *, is_asset: bool) -> list[str]:
     """The slots that are proven only of the first contract: for the registry, these are its head and its count."""
     count = int(rpc.call("eth_getStorageAt", hexadecimal(address), hexadecimal(ATTESTATIONS), block), 16)
@@ -112,7 +139,7 @@ def _changes(rpc: Rpc, since: int, newest: Header) -> list[list[SealedHeader]]:
     """
     changes: list[list[SealedHeader]] = []
     number, known = since, set(_header(rpc, since).validators)
-    while known and known != set(newest.validators):
+    while known and known != set(newest.validators) and len(changes) < _MAX_CHANGES:
         found = _change(rpc, _first_change(rpc, number, newest.number, known), newest.number, known)
         if not found:
             break
