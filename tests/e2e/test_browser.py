@@ -133,8 +133,10 @@ def test_strangers_see_only_public_assets(machine: Machine, browser: Browser) ->
 
 
 def test_files_are_verified_in_the_browser(machine: Machine, page: Page) -> None:
-    (machine.home / "checked.csv").write_text("x,y\n1,2\n")
-    machine.polyshare("dataset", "add", "checked.csv", "--name", "checked")
+    (machine.home / "two").mkdir()
+    for name in ("a.csv", "b.csv"):
+        (machine.home / "two" / name).write_text("x,y\n1,2\n")
+    machine.polyshare("dataset", "add", "two", "--name", "checked")
     time.sleep(1)
     machine.polyshare("fetch", "local/checked", "-o", "checked")
     page.get_by_role("link", name="verifier").click()
@@ -143,6 +145,15 @@ def test_files_are_verified_in_the_browser(machine: Machine, page: Page) -> None
     (machine.home / "trust.json").write_text(machine.polyshare("trust", "show", "--json").stdout)
     page.locator("#trust").set_input_files(machine.home / "trust.json")
     expect(page.get_by_text("local/checked@1")).to_be_visible()
+    expect(page.locator("#verdict")).to_have_text("VERIFIED")
+    check_accessible(page)
+    shutil.copytree(machine.home / "checked", machine.home / "linked", ignore=shutil.ignore_patterns("a.csv"))
+    (machine.home / "forged.csv").write_text("forged")
+    (machine.home / "linked/a.csv").symlink_to(machine.home / "forged.csv")
+    page.locator("#folder").set_input_files(machine.home / "linked")
+    expect(page.locator("#verdict")).to_have_text("NOT VERIFIED: a claim is refuted")
+    page.get_by_label("Accept missing files").check()
+    expect(page.locator("#verdict")).to_have_text("VERIFIED: only some of the asset's files")
 
 
 def test_model_is_trained_watched_tried_and_compared(machine: Machine, page: Page) -> None:

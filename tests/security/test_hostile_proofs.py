@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import shutil
-import subprocess
 from dataclasses import asdict
 from hashlib import sha256
 from pathlib import Path
 
 import pytest
+from playwright.sync_api import sync_playwright
 
 from tests.support.attacks import ATTACKS, attacked, case
 from tests.support.verdicts import FILE, PAGE, in_javascript, judge, verdicts
@@ -36,36 +36,38 @@ def test_verifier_for_browsers_has_the_same_verdicts(tmp_path: Path) -> None:
     for (name, found), answer in zip(cases.items(), answers, strict=True):
         report = judge(found, tmp_path / str(len(list(tmp_path.iterdir()))))
         assert answer["exitCode"] == report.exit_code, (name, answer, report.claims)
+        assert answer.get("summary", report.summary) == report.summary, name
         assert answer["exitCode"] or name.startswith("valid"), name
         assert answer["exitCode"] or answer["vouched"] == report.vouched
 
 
-def dropped(tmp_path: Path, folder: str, more: dict[str, str]) -> str:
+def dropped(folder: str, more: dict[str, str]) -> str:
     """What the page shows after a model was dropped on it, in `folder` with `more` files."""
     found = case("log", 1)
     files = {"polyshare.json": json.dumps(found.document), **found.files}
     files = {f"{folder}/{path}": text for path, text in files.items()} | more
-    drop = ", ".join(f"[{json.dumps(path)}, new File([{json.dumps(text)}], 'x')]" for path, text in files.items())
-    trust = f"[['trust.json', new File([{json.dumps(json.dumps(found.trust))}], 'x')]]"
-    script = f"<script>(async () => {{ await take({trust}); await take([{drop}]) }})()</script>"
-    (tmp_path / "page.html").write_text(PAGE.read_text().replace("</html>", f"{script}</html>"))
-    command = [CHROMIUM, "--headless", "--no-sandbox", "--disable-gpu", f"--user-data-dir={tmp_path / 'profile'}"]
-    command += ["--virtual-time-budget=20000", "--dump-dom", (tmp_path / "page.html").as_uri()]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120, check=True).stdout
+    drop = "(files) => take(files.map(([path, text]) => [path, new File([text], 'x')]))"
+    with sync_playwright() as playwright:
+        page = playwright.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox"]).new_page()
+        page.goto(PAGE.as_uri())
+        page.evaluate(drop, [["trust.json", json.dumps(found.trust)]])
+        page.evaluate(drop, [list(one) for one in files.items()])
+        return page.inner_html("main")
 
 
 @pytest.mark.skipif(not CHROMIUM, reason="there is no chromium")
-def test_page_shows_the_claims_in_a_browser(tmp_path: Path) -> None:
-    shown = dropped(tmp_path, "x", {})
+def test_page_shows_the_claims_in_a_browser() -> None:
+    shown = dropped("x", {})
     assert "model local/model@1" in shown
-    assert shown.count('<tr class="proven">') == 7
+    assert shown.count('<tr class="proven">') == 8
+    assert '<p id="verdict" class="good">VERIFIED</p>' in shown
     assert "Vouched for by the operator's key alone." in shown
 
 
 @pytest.mark.skipif(not CHROMIUM, reason="there is no chromium")
-def test_page_claims_nothing_of_files_that_it_did_not_check(tmp_path: Path) -> None:
+def test_page_claims_nothing_of_files_that_it_did_not_check() -> None:
     for folder, other in (("x/licence", "x/model.skops"), ("x", "y/model.skops"), ("x", "x/__proto__")):
-        shown = dropped(tmp_path, folder, {other: "forged"})
+        shown = dropped(folder, {other: "forged"})
         assert '<tr class="proven"><td>✓ proven</td><td>identity</td>' not in shown, (folder, other)
 
 

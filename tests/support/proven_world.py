@@ -55,9 +55,9 @@ class World:
         self.ledger: Any = ledger
         self.signed = signed
         self.relatives: list[Relative] = []
-        self.dataset = self._asset(Kind.DATASET, "digits", FILES)
-        self.model = self._asset(Kind.MODEL, "model", {"model.skops": b"weights"}, parent=self.dataset)
-        self.translation = self._asset(Kind.TRANSLATION, None, {"model.onnx": b"graph"}, parent=self.model)
+        self.dataset = self.add(Kind.DATASET, "digits", FILES)
+        self.model = self.add(Kind.MODEL, "model", {"model.skops": b"weights"}, parent=self.dataset)
+        self.translation = self.add(Kind.TRANSLATION, None, {"model.onnx": b"graph"}, parent=self.model)
 
     def fetch(self, document: AssetDocument) -> Path:
         """Write an asset's files and document to a folder, as `polyshare fetch` does."""
@@ -101,21 +101,24 @@ class World:
         self.write([Attested(uuid.UUID(document.id).bytes, digest(one)) for one in made])
         return msgspec.structs.replace(document, attestations=[*document.attestations, *made])
 
-    def supersede(self, document: AssetDocument) -> None:
-        """Register a next version, of which nothing else is known."""
+    def supersede(self, document: AssetDocument) -> AssetDocument:
+        """Register a next version. Only its id and its address are right in the document."""
         kind = Kind(next(kind for kind in Kind if kind.label == document.kind))
         record = replace(Record.decode(kind, bytes.fromhex(document.record)), id=os.urandom(16))
         following = replace(record, supersedes=bytes.fromhex(document.address[2:]))
         self.write([Register(record.id, kind, following.encode())])
+        address = "0x" + asset_address(self.ledger.trust_root(), kind, following.encode()).hex()
+        return msgspec.structs.replace(document, id=str(uuid.UUID(bytes=record.id)), address=address)
 
     def revoked(self, document: AssetDocument, reason: str, at: int) -> AssetDocument:
         return msgspec.structs.replace(document, revoked=RevokedDocument(reason, at, True))
 
     files: dict[str, dict[str, bytes]]
 
-    def _asset(
-        self, kind: Kind, name: str | None, files: dict[str, bytes], parent: AssetDocument | None = None
+    def add(
+        self, kind: Kind, name: str | None, files: dict[str, bytes], /, parent: AssetDocument | None = None, **more: Any
     ) -> AssetDocument:
+        """Register an asset. `more` are metadata of its result, if it has one."""
         self.files = getattr(self, "files", {})
         root = self.ledger.trust_root()
         asset = str(uuid.uuid4())
@@ -124,7 +127,7 @@ class World:
         listed = [FileDocument(e.path, e.size, str(e.digest)) for e in manifest.entries]
         content = ContentDocument(salt=os.urandom(32).hex(), root=manifest.content_root.hex(), files=listed)
         request, signed_root = None, manifest.content_root
-        if parent is not None:
+        if parent is not None and kind != Kind.IMPORTED_MODEL:
             source = parent.result.content if parent.result else parent.content
             assert source is not None
             given = commitment(bytes.fromhex(source.salt), bytes.fromhex(source.root)).hex()
@@ -142,7 +145,7 @@ class World:
             signed_root = training_root(job_request)
         fields = self.signed(kind.label, {"licence": "CC0"}, signed_root) if kind != Kind.TRANSLATION else {}
         fields |= {"kind": kind.label, "organisation": "local", "registrant": "me"}
-        fields |= {"environment": ENVIRONMENT} if request else {}
+        fields |= {"environment": ENVIRONMENT} if request else more
         if name:
             fields |= {"name": name, "version": 1}
         sealed = Metadata.seal(fields, os.urandom)
@@ -162,7 +165,7 @@ class World:
         if request is not None:
             run = {"subject": [], "predicate": {"times": 1}}
             measured = {"agreement": "agrees", "max_absolute_difference": 0.5} if kind == Kind.TRANSLATION else {}
-            result_metadata = Metadata.seal({"accuracy": 0.97, **measured}, os.urandom)
+            result_metadata = Metadata.seal({"accuracy": 0.97, **measured, **more}, os.urandom)
             provenance = hashlib.sha256(rfc8785.dumps(run)).digest()  # type: ignore[arg-type]
             kept = commitment(bytes.fromhex(content.salt), manifest.content_root)
             self.write([Result(record.id, 1, kept, result_metadata.root, provenance)])

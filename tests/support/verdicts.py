@@ -20,14 +20,14 @@ FILE = ROOT / "tests" / "vectors" / "verdicts.json"
 PAGE = ROOT / "shared" / "polyshare" / "verify" / "javascript" / "verify.html"
 
 
-def judge(found: Case, folder: Path) -> Report:
+def judge(found: Case, folder: Path, **options: Any) -> Report:
     """Write a case's files and document to a folder, and verify it."""
     folder.mkdir(exist_ok=True)
     for path, text in found.files.items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_text(text)
     (folder / "polyshare.json").write_text(json.dumps(found.document))
-    return verify(folder, trust_root(found.trust))
+    return verify(folder, trust_root(found.trust), **options)
 
 
 def in_javascript(cases: list[dict[str, Any]]) -> list[dict[str, Any]]:

@@ -34,12 +34,14 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
         document = client.document(ref)
         folder = output or Path((document.name or document.id) + ("" if part == "main" else f"-{part}"))
         fetched = client.fetch(document, folder, paths=paths, part=part, force=force, progress=out.progress)
+    document = fetched.document or document
     answer = {
         "folder": str(fetched.folder),
         "files": fetched.files,
         "bytes": fetched.bytes,
         "kept": fetched.kept,
         "asset": document,
+        "revoked_sources": fetched.revoked_sources,
     }
 
     def print_text() -> None:
@@ -47,6 +49,8 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
         count = f"{fetched.files} file{'s' * (fetched.files != 1)}"
         echo(f"{style('fetched', fg='green', bold=True)} {count}, {fetched.bytes:,} bytes{kept}: {folder}/")
         print_document(document)
+        if fetched.revoked_sources:
+            echo(style(f"warning: REVOKED sources: {', '.join(fetched.revoked_sources)}", fg="yellow"), err=True)
         if part == "main":  # verify knows only these files
             following(f"polyshare verify {shlex.quote(str(folder))}")
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.cli.output import Output, echo, following, label, style, with_json
+from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.domain import decoding
 from polyshare.errors import Invalid
 
@@ -28,11 +28,22 @@ _File = click.Path(exists=True, dir_okay=False, path_type=Path)
 @click.option("--trust", type=_File, metavar="FILE", help="Whom to trust.  [default: polyshare trust show]")
 @click.option("--rpc", metavar="URL", help="Ask this node of the ledger for the newest state, not the registry.")
 @click.option("--offline", is_flag=True, help="Ask nobody. Revocations after the proof was made stay unnoticed.")
+@click.option("--partial", is_flag=True, help="Accept a folder that lacks some of the asset's files.")
+@click.option("--allow-revoked", is_flag=True, help="Accept revoked sources. The asset itself must not be revoked.")
 @with_json
-def verify(out: Output, path: Path, proof: Path | None, trust: Path | None, rpc: str | None, offline: bool) -> int:
+def verify(
+    out: Output,
+    path: Path,
+    proof: Path | None,
+    trust: Path | None,
+    rpc: str | None,
+    offline: bool,
+    partial: bool,
+    allow_revoked: bool,
+) -> int:
     """Check what is claimed of a file or folder, without trusting whoever sent it.
 
-    Exit code 0: all proven; 1: something is refuted; 2: something is open.
+    Exit code 0: verified; 1: refuted or revoked; 2: something could not be checked.
     """
     from polyshare.cli.trust import is_first_use, pinned, read_trust
     from polyshare.errors import Misconfigured
@@ -43,15 +54,25 @@ def verify(out: Output, path: Path, proof: Path | None, trust: Path | None, rpc:
     client = None if offline else _client(root)
     if client is not None and root is not None and root == client.profile.trust_root():
         root = client.trusted().trust_root()
-    disclosure = _disclosure(path)
+    disclosure = None if proof else _disclosure(path)
     if root is None and (rpc or disclosure is not None):
         raise Misconfigured("this needs a trust root: pass --trust, or run polyshare trust pin")
     if root is not None and disclosure is not None:
         from polyshare.verify.disclosure import verify_disclosure
 
-        return _answer(out, verify_disclosure(disclosure, root, path=str(path)), not trust and is_first_use())
+        report = verify_disclosure(disclosure, root, path=str(path), allow_revoked=allow_revoked)
+        return _answer(out, report, not trust and is_first_use())
     source = node_source(rpc, root) if rpc and root else client.proofs() if client else None
-    report = check(path, root, client=client, source=source, proof=proof, progress=out.progress)
+    report = check(
+        path,
+        root,
+        client=client,
+        source=source,
+        proof=proof,
+        progress=out.progress,
+        partial=partial,
+        allow_revoked=allow_revoked,
+    )
     return _answer(out, report, not trust and is_first_use())
 
 
@@ -132,20 +153,23 @@ def verifier(out: Output, output: Path) -> None:
 
 
 def _disclosure(path: Path) -> Disclosure | None:
-    """The disclosure in a file, if it is one."""
+    """The disclosure in a file, if it is one. An asset's file that was replaced by a disclosure is not."""
     import msgspec
 
     from polyshare.api import Disclosure
+    from polyshare.verify.document import refuse_duplicate_keys
+    from polyshare.verify.local_files import is_asset_file
 
     if not path.is_file() or path.stat().st_size > 2**24:
         return None
     with path.open("rb") as file:
-        if not file.read(64).startswith(b'{"schema":"polyshare/disclosure/'):
+        if not file.read(64).startswith(b'{"schema":"polyshare/disclosure/') or is_asset_file(path):
             return None
         file.seek(0)
         try:
-            return decoding.decode(file.read(), Disclosure)
-        except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+            refuse_duplicate_keys(data := file.read())
+            return decoding.decode(data, Disclosure)
+        except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             raise Invalid(f"{path} is not a valid disclosure: {error}") from error
 
 
@@ -176,15 +200,13 @@ def _answer(out: Output, report: Report, first_use: bool) -> int:
 
 
 def _print_report(report: Report) -> None:
-    document = report.document
-    if document is not None:
-        name = label(document.organisation, document.name, document.version, document.id)
-        echo(f"{report.path}  {style(name, bold=True)}  {document.kind.replace('_', ' ')}")
+    colour = "red" if report.exit_code == 1 else "green" if report.summary == "VERIFIED" else "yellow"
+    echo(style(report.summary, fg=colour, bold=True))
+    echo(f"{report.path}  {style(report.subject, bold=True)}" if report.subject else report.path)
+    width = max((len(claim.label) for claim in report.claims), default=0)
     for claim in report.claims:
         mark, colour = _MARKS[claim.outcome]
-        echo(f"  {style(mark, fg=colour)} {claim.name:<12} {claim.detail}")
-    if report.revoked is not None:
-        echo(style(f"REVOKED {report.revoked.reason}".rstrip(), fg="red", bold=True))
+        echo(f"  {style(mark, fg=colour)} {claim.label:<{width}}  {claim.detail}")
     counts = [(outcome, sum(claim.outcome == outcome for claim in report.claims)) for outcome in _MARKS]
     summary = ", ".join(f"{count} {outcome}" for outcome, count in counts if count)
     echo(summary + (f"; vouched for by {report.vouched}" if report.vouched else ""))

@@ -12,7 +12,7 @@ import shutil
 import tempfile
 import threading
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import groupby
@@ -49,6 +49,8 @@ class Fetched:
     files: int
     bytes: int
     kept: int
+    revoked_sources: tuple[str, ...] = ()  # such as "dataset acme/digits@1"
+    document: AssetDocument | None = field(default=None, compare=False, repr=False)  # as checked against the ledger
 
 
 def fetch(

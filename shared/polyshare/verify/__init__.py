@@ -3,7 +3,7 @@
 Verification trusts the bytes on disk and the trust root. The document beside the files (polyshare.json) is untrusted:
 every value in it is checked.
 
- 1. files      each file has the digest in the document, and there are no others; files may be absent
+ 1. files      each file that the document lists is there and has its digest, and there are no others
  2. content    the listed files belong to the content root
  3. document   the document's fields match its sealed metadata
  4. record     the record commits to the metadata and to the content
@@ -12,9 +12,9 @@ every value in it is checked.
  6. block      those whom the trust root names vouch for a block header of the ledger (verify.proof)
  7. ledger     the code at that address is the record's clone, byte for byte
  8. result     the result slot holds the digest of the document's result
- 9. revocation the revocation slot is empty
-10. lineage    each link in the record is the address of an ancestor's record, which is also on the ledger
-11. since      whether a newer version was registered, and who else got the same result (verify.attestations)
+ 9. revocation the revocation slot is empty; for a translation, also that of its model
+10. lineage    each link in the record is the address of an ancestor's record, which is on the ledger and not revoked
+11. since      whether there is a newer version (verify.versions), and who got the same result (verify.attestations)
 
 Steps 7 to 11 read the ledger's state from a proof, which leads to the state root in the block header. The proof is in
 the document. A registry or a node can supply a newer one, which shows whether the asset was revoked since.
@@ -23,33 +23,34 @@ the document. A registry or a node can supply a newer one, which shows whether t
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, LedgerProof
 from polyshare.errors import Invalid, Mismatch, PolyshareError
-from polyshare.ledger.record import REVOCATION
 from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.document import content_of
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
+from polyshare.verify.registry import Registry
 from polyshare.verify.report import Check as Check
 from polyshare.verify.report import Outcome as Outcome
 from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
 
 if TYPE_CHECKING:
-    from polyshare.client import Client, Profile
+    from polyshare.client import Profile
     from polyshare.transport.progress import Progress
 
 Found = LocalFiles  # its name in 298dfcf
+_WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")
 
 
 @dataclass(frozen=True, slots=True)
 class ProofSource:
-    """Somebody who makes new proofs, and can add newer attestations to a document.
+    """Somebody who makes new proofs, and can add newer attestations and revocations to a document.
 
     `trusted` names a node that the user trusts, if the trust root names nobody.
     """
@@ -80,24 +81,41 @@ def verify(
     path: Path,
     trust_root: TrustRoot | Profile | None = None,
     *,
-    client: Client | None = None,
+    client: Registry | None = None,
     source: ProofSource | None = None,
     proof: Path | None = None,
     progress: Progress | None = None,
     profile: Profile | None = None,
     rpc: str | None = None,
+    partial: bool = False,
+    allow_revoked: bool = False,
 ) -> Report:
     """Verify a fetched folder, a file in one, or any file or folder.
 
-    Its document is polyshare.json, the file `proof`, or what the registry (`client`) finds by the content. Raises
-    Invalid if `path` does not exist.
+    Its document is polyshare.json, the file `proof`, or what the registry (`client`) finds by the content. If several
+    assets have that content, the report is about the one with the worst verdict. `partial` accepts missing files.
+    `allow_revoked` accepts revoked sources, but no revoked asset. Raises Invalid if `path` does not exist.
     """
     if client is not None and client.profile in (trust_root, profile):
         trust_root = client.trusted()
-    found = identify(path, client, progress, proof)
-    if found.document is None:
-        return Report(str(path), tuple(found.checks))
-    return verify_document(found, trust_root, source=source, path=str(path), profile=profile, rpc=rpc)
+
+    def check(files: LocalFiles) -> Report:
+        if files.document is None:
+            return Report(str(path), tuple(files.checks))
+        return verify_document(
+            files, trust_root, source=source, path=str(path), profile=profile, rpc=rpc, allow_revoked=allow_revoked
+        )
+
+    found = identify(path, client, progress, proof, partial=partial)
+    reports = map(check, (found, *found.others))
+    worst, *others = sorted(
+        reports, key=lambda one: (_WORST_FIRST.index(one.verdict), one.revoked is None, not one.revoked_sources)
+    )
+    if not others:
+        return worst
+    outcome = Outcome.OPEN if any(one.exit_code for one in others) else Outcome.PROVEN
+    detail = ", ".join(f"{one.subject or 'another asset'} ({one.verdict})" for one in others)
+    return replace(worst, checks=(*worst.checks, Check("same content", outcome, detail, needed=False)))
 
 
 def verify_document(
@@ -108,6 +126,7 @@ def verify_document(
     path: str = "",
     profile: Profile | None = None,
     rpc: str | None = None,
+    allow_revoked: bool = False,
 ) -> Report:
     """Run steps 2 to 11, which need no files. `found` must have a document.
 
@@ -119,7 +138,7 @@ def verify_document(
         rpc, trust_root = rpc or trust_root.rpc, trust_root.trust_root()
     if source is None and rpc and trust_root is not None:
         source = node_source(rpc, trust_root)
-    steps = Steps(found.document, list(found.checks), trust_root)
+    steps = Steps(found.document, list(found.checks), trust_root, allow_revoked)
     content = content_of(found.document)
     if found.content_root is not None and (content is None or found.content_root.hex() != content.root):
         steps.add("files", Outcome.REFUTED, "the files have another content root than the document")
@@ -133,7 +152,15 @@ def verify_document(
     if steps.check_ledger(state.asset):
         steps.check_since(state)
     return Report(
-        path, tuple(steps.checks), found.document, steps.revoked, block.header.number, block.header.time, block.by
+        path,
+        tuple(steps.checks),
+        found.document,
+        steps.revoked,
+        block.header.number,
+        block.header.time,
+        block.by,
+        steps.revoked_sources,
+        found.partial,
     )
 
 
@@ -159,16 +186,12 @@ def _newest(
         detail = "; ".join(problem.message for problem in problems) or "the document has no proof"
         steps.add("block", Outcome.REFUTED if is_forged else Outcome.OPEN, detail)
         return None
-    address = bytes.fromhex(document.address[2:])
-    proof, block = max(valid, key=lambda one: (_is_revoked(one[0], one[1], address), one[1].header.time))
+
+    def rank(one: tuple[LedgerProof, Vouched]) -> tuple[int, ...]:
+        return *steps.count_revocations(ProvenState(one[0], one[1].header).asset), one[1].header.time
+
+    proof, block = max(valid, key=rank) if len(valid) > 1 else valid[0]
     steps.add("block", Outcome.PROVEN, f"block {block.header.number}, vouched for by {block.by}")
     for problem in problems:
         steps.add("newer proof", Outcome.OPEN, problem.message, needed=False)
     return proof, block
-
-
-def _is_revoked(proof: LedgerProof, block: Vouched, address: bytes) -> bool:
-    try:
-        return any(ProvenState(proof, block.header).word(address, REVOCATION))
-    except (Invalid, Mismatch):
-        return False

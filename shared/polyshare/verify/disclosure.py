@@ -8,13 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from polyshare.api import AssetDocument, DisclosedField, Disclosure
+from polyshare.api import AssetDocument, DisclosedField, Disclosure, RevokedDocument
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Invalid, Mismatch, PolyshareError
 from polyshare.ledger.record import Record, asset_address, clone_code, record_of
 from polyshare.ports import TrustRoot
+from polyshare.verify.lineage import ancestors_of
 from polyshare.verify.proof import ProvenState, check_block
-from polyshare.verify.report import Check, Outcome, Report
+from polyshare.verify.report import Check, FieldCheck, Outcome, Report, minute
+from polyshare.verify.revocation import check_sources, revocations
 
 
 def disclose(document: AssetDocument, names: Iterable[str]) -> Disclosure:
@@ -26,30 +28,40 @@ def disclose(document: AssetDocument, names: Iterable[str]) -> Disclosure:
     return Disclosure(schema="polyshare/disclosure/1", address=document.address, fields=fields, proof=document.proof)
 
 
-def verify_disclosure(disclosure: Disclosure, trust_root: TrustRoot, *, path: str = "") -> Report:
-    """A claim for each field, and one for the asset that has them."""
+def verify_disclosure(
+    disclosure: Disclosure, trust_root: TrustRoot, *, path: str = "", allow_revoked: bool = False
+) -> Report:
+    """A claim for each field, and those about the asset that has them."""
     try:
         block = check_block(disclosure.proof, trust_root)
         address = bytes.fromhex(disclosure.address[2:])
-        state = ProvenState(disclosure.proof, block.header).asset(address)
+        read = ProvenState(disclosure.proof, block.header).asset
+        state = read(address)
         definition, packed = record_of(state.code)
         kind = next((kind for kind, known in trust_root.definitions.items() if known == definition), 0)
         if clone_code(definition, packed) != state.code or asset_address(trust_root, kind, packed) != address:
             raise Mismatch(f"{disclosure.address} is not an asset of the registry that you trust")
         record = Record.decode(kind, packed)
+        revoked, ancestors = revocations(address, record, read), ancestors_of(record, trust_root, read)
     except PolyshareError as error:
         is_forged = isinstance(error, (Invalid, Mismatch))
         return Report(path, (Check("asset", Outcome.REFUTED if is_forged else Outcome.OPEN, error.message),))
     label = record.kind.label.replace("_", " ")
     checks = [Check("asset", Outcome.PROVEN, f"the {label} {disclosure.address} is on the ledger")]
     checks += _fields(disclosure, record.metadata_root)
-    if any(state.revocation):
-        checks.append(Check("revocation", Outcome.REFUTED, "the asset is REVOKED"))
-    return Report(path, tuple(checks), None, None, block.header.number, block.header.time, block.by)
+    header = block.header
+    if revoked:
+        checks.append(Check("revocation", Outcome.REFUTED, f"the asset is {next(iter(revoked.values()))}"))
+    else:
+        checks.append(Check("revocation", Outcome.PROVEN, f"not revoked as of {minute(header.time)}"))
+    checks += check_sources(ancestors, allow_revoked=allow_revoked)
+    revocation = RevokedDocument("", 0, True) if revoked else None
+    sources = tuple(one.name for one in ancestors if one.is_revoked)
+    return Report(path, tuple(checks), None, revocation, header.number, header.time, block.by, sources)
 
 
 def _fields(disclosure: Disclosure, root: bytes) -> Iterator[Check]:
     for field in disclosure.fields:
         is_proven = field.is_proven(root)
         outcome = Outcome.PROVEN if is_proven else Outcome.REFUTED
-        yield Check(field.name, outcome, str(field.value) if is_proven else "the asset has another value")
+        yield FieldCheck(field.name, outcome, str(field.value) if is_proven else "the asset has another value")

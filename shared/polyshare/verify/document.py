@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -21,6 +23,17 @@ DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads
 
 
+def refuse_duplicate_keys(data: bytes) -> None:
+    """Raises ValueError if a JSON object has a key twice: another reader could use the value that was not checked."""
+
+    def check_keys(pairs: list[tuple[str, object]]) -> None:
+        if len(dict(pairs)) < len(pairs):
+            ((key, _),) = Counter(key for key, _ in pairs).most_common(1)
+            raise ValueError(f"duplicate key {json.dumps(key[:50])}")
+
+    json.loads(data, object_pairs_hook=check_keys)
+
+
 def files_of(document: AssetDocument, part: str = "main") -> list[FileDocument]:
     """The files of one part of an asset: `main`, `source` (the training code) or `report`."""
     if part == "source":
@@ -34,6 +47,15 @@ def files_of(document: AssetDocument, part: str = "main") -> list[FileDocument]:
 def content_of(document: AssetDocument) -> ContentDocument | None:
     """The files that the asset consists of: a job's result, or what was registered."""
     return document.result.content if document.result is not None else document.content
+
+
+def sealed_count(document: AssetDocument) -> int | None:
+    """The number of the asset's files in its sealed metadata. The Merkle proof of a file does not prove it."""
+    try:
+        count = Metadata.from_json((document.result or document).metadata).values().get("files")
+    except Invalid:
+        return None
+    return int(count) if isinstance(count, (int, float)) else None
 
 
 def manifest_of(files: Sequence[FileDocument]) -> Manifest:

@@ -2,44 +2,96 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from uuid import UUID
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.record import COMPLETED, Record, asset_address, record_of, result_digest
 from polyshare.ports import AssetState, TrustRoot
-from polyshare.verify.report import USED, Check, Outcome
+from polyshare.verify.report import DECLARED, USED, Check, Outcome
 
 MOST_ANCESTORS = 1000
 
 Read = Callable[[bytes], AssetState]  # reads the contract at an address from a ledger node
 
 
-def check_lineage(document: AssetDocument, record: Record, pinned: TrustRoot, read: Read) -> Iterator[Check]:
-    """Follow the links from contract to contract, nearest first. The document supplies their names, with proofs.
+@dataclass(frozen=True, slots=True)
+class Ancestor:
+    """An ancestor's contract, and the document's entry for it."""
+
+    address: bytes
+    state: AssetState
+    record: Record | str  # or the reason why it is invalid
+    relative: Relative | None
+
+    @property
+    def shown(self) -> Relative | None:
+        """The entry, unless it is withheld from the reader."""
+        relative = self.relative
+        return relative if relative is not None and not relative.withheld and relative.record is not None else None
+
+    @property
+    def name(self) -> str:
+        """Its kind, and its name if its record proves that; else its id or address."""
+        at = "0x" + self.address.hex()
+        if isinstance(self.record, str):
+            return at
+        return f"{self.record.kind.label.replace('_', ' ')} {_name(self.shown, self.record) if self.shown else at}"
+
+    @property
+    def is_revoked(self) -> bool:
+        """According to the ledger or to the document."""
+        return any(self.state.revocation) or (self.relative is not None and self.relative.revoked)
+
+
+def ancestors_of(record: Record, pinned: TrustRoot, read: Read, relatives: Sequence[Relative] = ()) -> list[Ancestor]:
+    """Follow the links from contract to contract, nearest first. If there are too many, the last one is not read.
 
     A link is the CREATE2 address of the ancestor's record, so a clone of the pinned registry at that address proves the
     ancestor. This also works for ancestors that the caller can't read.
     """
-    shown = {relative.address.lower(): relative for relative in document.lineage}
-    inputs = document.request.request.get("inputs") if document.request else None
-    ahead, seen = list(record.parents), set(record.parents)
-    own = shown.get(document.address.lower())
-    if own is not None and own.parents != ["0x" + address.hex() for address in ahead]:
-        yield Check("lineage", Outcome.REFUTED, "the document and the record have different inputs")
-    if not ahead:
-        yield Check("lineage", Outcome.PROVEN, "it was not made from other assets", needed=False)
+    known = {relative.address.lower(): relative for relative in relatives}
+    found: dict[bytes, Ancestor] = {}
+    ahead = list(record.parents)
     for address in ahead:
-        if len(seen) > MOST_ANCESTORS:
-            yield Check("lineage", Outcome.OPEN, f"only the first {MOST_ANCESTORS} ancestors were checked")
-            return
-        at = "0x" + address.hex()
-        state = read(address)
-        ancestor = _ancestor(state, address, pinned)
-        yield _check(at, shown.get(at), state, ancestor, inputs if address in record.parents else None)
-        if isinstance(ancestor, Record):
-            ahead += [parent for parent in ancestor.parents if parent not in seen]
-            seen.update(ancestor.parents)
+        if address not in found and len(found) <= MOST_ANCESTORS:
+            state = read(address) if len(found) < MOST_ANCESTORS else AssetState(b"", bytes(32), bytes(32), 0)
+            parent = _ancestor(state, address, pinned)
+            found[address] = Ancestor(address, state, parent, known.get("0x" + address.hex()))
+            ahead += parent.parents if isinstance(parent, Record) else ()
+    return list(found.values())
+
+
+def check_lineage(document: AssetDocument, record: Record, ancestors: Sequence[Ancestor]) -> Iterator[Check]:
+    """Compare the document's lineage and the job's inputs with the ledger."""
+    inputs = document.request.request.get("inputs") if document.request else None
+    parents = ["0x" + address.hex() for address in record.parents]
+    if any(one.address.lower() == document.address.lower() and one.parents != parents for one in document.lineage):
+        yield Check("lineage", Outcome.REFUTED, "the document and the record have different inputs")
+    if not ancestors:
+        yield Check("lineage", Outcome.PROVEN, "its record names no sources", needed=False)
+    used = _used_by_jobs(record, ancestors)
+    for ancestor in ancestors[:MOST_ANCESTORS]:
+        check = _check(ancestor, inputs if ancestor.address in record.parents else None)
+        if check.outcome == Outcome.PROVEN and ancestor.address not in used:
+            check = Check("lineage", Outcome.OPEN, check.detail + DECLARED, needed=False)
+        yield check
+    if len(ancestors) > MOST_ANCESTORS:
+        yield Check("lineage", Outcome.OPEN, f"only the first {MOST_ANCESTORS} ancestors were checked")
+
+
+def _used_by_jobs(record: Record, ancestors: Sequence[Ancestor]) -> set[bytes]:
+    """The ancestors that a chain of jobs leads to. The parents of an imported model are only its registrant's word."""
+    records = {one.address: one.record for one in ancestors if isinstance(one.record, Record)}
+    used: set[bytes] = set()
+    ahead = [record]
+    for child in ahead:
+        if child.environment is not None:
+            used.update(child.parents)
+            ahead += [records.pop(parent) for parent in child.parents if parent in records]
+    return used
 
 
 def _ancestor(state: AssetState, address: bytes, pinned: TrustRoot) -> Record | str:
@@ -55,23 +107,16 @@ def _ancestor(state: AssetState, address: bytes, pinned: TrustRoot) -> Record | 
     return record
 
 
-def _check(at: str, relative: Relative | None, state: AssetState, ancestor: Record | str, inputs: object) -> Check:
+def _check(found: Ancestor, inputs: object) -> Check:
     """Check one ancestor. `inputs` are the content commitments of the asset's job by role, for a direct parent."""
-    shown = relative if relative is not None and not relative.withheld and relative.record is not None else None
-    name = at
+    name, shown, state, ancestor = found.name, found.shown, found.state, found.record
     if not state.code:
         return Check("lineage", Outcome.OPEN, f"{name} is not on the ledger yet")
     if isinstance(ancestor, str):
         return Check("lineage", Outcome.REFUTED, f"{name}: {ancestor}")
-    if shown is not None:
-        name = _name(shown, ancestor)
-    linked = f"{ancestor.kind.label.replace('_', ' ')} {name}"
-    if shown is None:
-        linked = f"{ancestor.kind.label.replace('_', ' ')} {name} (you can't read it)"
-    elif shown.record != ancestor.encode().hex() or (shown.id or "").replace("-", "") != ancestor.id.hex():
+    if shown and (shown.record != ancestor.encode().hex() or (shown.id or "").replace("-", "") != ancestor.id.hex()):
         return Check("lineage", Outcome.REFUTED, f"{name}: the document and the ledger have different records")
-    if any(state.revocation):
-        linked += "; it is REVOKED"
+    linked = name if shown else f"{name} (you can't read it)"
     if not isinstance(inputs, dict):
         return Check("lineage", Outcome.PROVEN, linked)
     try:
@@ -106,5 +151,5 @@ def _name(relative: Relative, ancestor: Record) -> str:
     """Its name if that is in its record's metadata, else its id."""
     sealed = {field.name: field.value for field in relative.named if field.is_proven(ancestor.metadata_root)}
     if sealed.keys() != {"organisation", "name", "version"}:
-        return relative.id or relative.address
+        return str(UUID(bytes=ancestor.id))
     return f"{sealed['organisation']}/{sealed['name']}@{sealed['version']}"

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -18,12 +17,22 @@ from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
 from polyshare.transport.progress import Progress, Silent, with_progress
-from polyshare.verify.document import DOCUMENT, PARTIAL, check_listing, content_of, files_of, manifest_of, only
+from polyshare.verify.document import (
+    DOCUMENT,
+    PARTIAL,
+    check_listing,
+    content_of,
+    files_of,
+    manifest_of,
+    only,
+    refuse_duplicate_keys,
+    sealed_count,
+)
 from polyshare.verify.migrated import current_document, read_former
+from polyshare.verify.registry import Registry
 from polyshare.verify.report import Check, Outcome
 
-if TYPE_CHECKING:
-    from polyshare.client import Client
+_MAX_ASSETS = 50  # with the same content: one page of a search
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,12 +42,21 @@ class LocalFiles:
     document: AssetDocument | None
     checks: Sequence[Check]
     content_root: bytes | None = None  # of files that the caller hashed, to be compared with the document
+    partial: bool = False  # whether the asset has files that were not checked
+    others: Sequence[LocalFiles] = ()  # further assets with the same content
 
 
-def identify(path: Path, client: Client | None, progress: Progress | None, document: Path | None = None) -> LocalFiles:
+def identify(
+    path: Path,
+    client: Registry | None,
+    progress: Progress | None,
+    document: Path | None = None,
+    *,
+    partial: bool = False,
+) -> LocalFiles:
     """Hash the files at `path` and find their document: polyshare.json in or above `path`, else from the registry.
 
-    `document` is the document's file, if it is elsewhere.
+    `document` is the document's file, if it is elsewhere. With `partial`, files that it lists may be missing.
 
     Raises Invalid if `path` does not exist.
     """
@@ -49,22 +67,41 @@ def identify(path: Path, client: Client | None, progress: Progress | None, docum
         path = path.parent
     if document is not None:
         return (
-            _documented(path, "", client, progress, document)
+            _documented(path, "", client, progress, partial, document)
             if path.is_dir()
             else _alone(path, document, client, progress)
         )
     if path.is_dir() and (path / DOCUMENT).exists():
-        return _documented(path, "", client, progress)
-    above = next((p for p in path.resolve().parents if (p / DOCUMENT).is_file()), None)
-    if above is not None:
-        return _documented(above, path.resolve().relative_to(above).as_posix(), client, progress)
+        return _documented(path, "", client, progress, partial)
+    if place := _place(path):
+        return _documented(*place, client, progress, partial)
     return _unnamed(path, client, progress)
 
 
+def is_asset_file(path: Path) -> bool:
+    """Whether a file is in a fetched folder whose document lists it, or can't be read."""
+    if (place := _place(path)) is None:
+        return False
+    folder, inner = place
+    document = _read(folder / DOCUMENT, None)
+    try:
+        return isinstance(document, Check) or any(file.path == inner for file in _listed(document, folder))
+    except (PolyshareError, OSError):
+        return True
+
+
+def _place(path: Path) -> tuple[Path, str] | None:
+    """The fetched folder above a path, and the path in it. A link inside such a folder is not followed."""
+    for full in (path.absolute(), path.parent.resolve() / path.name, path.resolve()):
+        if ".." not in full.parts and (above := next((p for p in full.parents if (p / DOCUMENT).is_file()), None)):
+            return above, full.relative_to(above).as_posix()
+    return None
+
+
 def _documented(
-    folder: Path, inner: str, client: Client | None, progress: Progress, file: Path | None = None
+    folder: Path, inner: str, client: Registry | None, progress: Progress, partial: bool, file: Path | None = None
 ) -> LocalFiles:
-    """Check the files of a fetched folder, or only the file or subfolder `inner`. Other files may be absent."""
+    """Check the files of a fetched folder, or only the file or subfolder `inner`."""
     document = _read(file or folder / DOCUMENT, client)
     if isinstance(document, Check):
         return LocalFiles(None, [document])
@@ -84,6 +121,9 @@ def _documented(
     wrong = []
     if changed := [file.path for file, sha256 in zip(present, hashed, strict=True) if file.sha256 != sha256.hex()]:
         wrong.append(Check("files", Outcome.REFUTED, f"changed since registration: {_few(changed)}"))
+    missing = [file.path for file in expected if is_meant(file.path) and file.path not in there]
+    if missing and not partial:
+        wrong.append(Check("files", Outcome.REFUTED, f"missing, or not a regular file: {_few(missing)}"))
     known = {file.path for file in present} | {DOCUMENT, *(one.path for one in files_of(document) if one.path == LIST)}
     if file is not None and file.resolve().is_relative_to(folder.resolve()):
         known.add(file.resolve().relative_to(folder.resolve()).as_posix())
@@ -97,29 +137,41 @@ def _documented(
     if not inner and (folder / PARTIAL).exists():
         detail = f"{PARTIAL} has other files, of an interrupted download: fetch again, or remove it"
         return LocalFiles(document, [Check("files", Outcome.OPEN, detail)])
-    content = content_of(document)
-    total = content.total if content is not None and content.total is not None else len(expected)
     size = sum(file.size for file in present)
     detail = f"{len(present)} file{'s' * (len(present) != 1)}, {size:,} bytes, as registered"
-    if absent := total - len(present):
-        missing = [] if inner else [file.path for file in expected if file.path not in there]
-        detail += f"; {absent} others of the asset were not checked" + (f": {_few(missing)}" if missing else "")
-    return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)])
+    return _matching(document, detail, len(present), len(expected), missing)
 
 
-def _alone(path: Path, file: Path, client: Client | None, progress: Progress) -> LocalFiles:
+def _matching(
+    document: AssetDocument, detail: str, checked: int, listed: int, missing: Sequence[str] = ()
+) -> LocalFiles:
+    """The result for files that match their document. It mentions the asset's other files."""
+    content = content_of(document)
+    total = sealed_count(document) if content is not None and content.total is not None else listed
+    if total != checked:
+        others = "any others" if total is None else f"{total - checked} others"
+        detail += f"; {others} of the asset were not checked" + (f": {_few(missing)}" if missing else "")
+    return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)], partial=total != checked)
+
+
+def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file that was sent without the others of its asset, perhaps under another name."""
     document = _read(file, client)
     if isinstance(document, Check):
         return LocalFiles(None, [document])
     sha256 = _sha256(path, progress)
     try:
-        known = next((one.path for one in _listed(document, file.parent) if one.sha256 == sha256), None)
+        listed = _listed(document, file.parent)
     except (PolyshareError, OSError) as error:
         return LocalFiles(document, [Check("files", Outcome.REFUTED, f"the asset's list of files is invalid: {error}")])
+    known = next((one.path for one in listed if one.sha256 == sha256), None)
     if known is None:
         return LocalFiles(document, [Check("files", Outcome.REFUTED, f"{path.name} is not a file of this asset")])
-    return LocalFiles(document, [Check("files", Outcome.PROVEN, f"this is {known}, as registered")])
+    return LocalFiles(
+        document,
+        [Check("files", Outcome.PROVEN, f"this is {known}, as registered")],
+        partial=(sealed_count(document) or len(listed)) > 1,
+    )
 
 
 def _listed(document: AssetDocument, folder: Path) -> Sequence[Listed]:
@@ -133,7 +185,7 @@ def _listed(document: AssetDocument, folder: Path) -> Sequence[Listed]:
     return files
 
 
-def _unnamed(path: Path, client: Client | None, progress: Progress) -> LocalFiles:
+def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
     from polyshare.transport.folder import scan
 
@@ -147,37 +199,52 @@ def _unnamed(path: Path, client: Client | None, progress: Progress) -> LocalFile
         files = [file for _, file in found]
         hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
         known = content_root(Entry(name, one.digest) for (name, _), one in zip(found, hashed, strict=True)).hex()
+    skipped = f"; {len(hidden)} hidden files or folders skipped" if hidden else ""
+    detail = f"{len(found)} file{'s' * (len(found) != 1)}, found in the registry by content{skipped}"
+    checks = [Check("files", Outcome.PROVEN, detail)]
     try:
-        listed = (client.list(sha256=known) if alone else client.by_content(bytes.fromhex(known))).assets
-        if not listed:
-            named = f"this file (SHA-256 {known[:16]}…)" if alone else f"these files (content root {known[:16]}…)"
-            return LocalFiles(None, [Check("files", Outcome.OPEN, f"no asset that you can read has {named}")])
-        document = client.document(listed[0].id)
-        if alone:  # it may be one of several files, with another name
-            listing = client.files(document)
-            same = [file.path for file in listing if file.sha256 == known]
-            document = only(document, listing, same[:1].__contains__)
-        elif (content := content_of(document)) is None or content.root != known:
-            detail = "the registry returned an asset with different files"
-            return LocalFiles(document, [Check("files", Outcome.REFUTED, detail)])
+        page = client.list(sha256=known) if alone else client.by_content(bytes.fromhex(known))
     except PolyshareError as error:
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"the registry can't be searched: {error}")])
-    others = f"; {len(listed) - 1} more assets have it too" if len(listed) > 1 else ""
-    skipped = f"; {len(hidden)} hidden files or folders skipped" if hidden else ""
-    detail = f"{len(found)} file{'s' * (len(found) != 1)}, found in the registry by content{others}{skipped}"
-    return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)])
+    assets = page.assets[:_MAX_ASSETS]
+    if page.cursor is not None or len(page.assets) > _MAX_ASSETS:
+        detail = f"more than {len(assets)} assets have this content: choose one with polyshare prove and --proof"
+        checks.append(Check("files", Outcome.OPEN, detail))
+    matches = [match for one in assets if not one.erased and (match := _match(client, one.id, known, alone, checks))]
+    if not matches:
+        named = f"this file (SHA-256 {known[:16]}…)" if alone else f"these files (content root {known[:16]}…)"
+        return LocalFiles(None, [Check("files", Outcome.OPEN, f"no asset that you can read has {named}")])
+    return replace(matches[0], others=matches[1:])
 
 
-def _read(path: Path, client: Client | None) -> AssetDocument | Check:
+def _match(client: Registry, asset: str, known: str, alone: bool, checks: Sequence[Check]) -> LocalFiles | None:
+    """Compare a search result with a content root, or with the SHA-256 of a file that is `alone`."""
+    try:
+        document = client.document(asset)
+        if alone:  # it may be one of several files, with another name
+            listing = client.files(document)
+            same = next((file.path for file in listing if file.sha256 == known), None)
+            if same is None:  # the search also finds training code
+                return None
+            return LocalFiles(only(document, listing, same.__eq__), checks, partial=sealed_count(document) != 1)
+    except PolyshareError as error:
+        return LocalFiles(None, [Check("files", Outcome.OPEN, f"the asset {asset} can't be checked: {error}")])
+    if (content := content_of(document)) is None or content.root != known:
+        checks = [Check("files", Outcome.REFUTED, "the registry returned an asset with different files")]
+    return LocalFiles(document, checks)
+
+
+def _read(path: Path, client: Registry | None) -> AssetDocument | Check:
     try:
         if path.stat().st_size > LARGEST_DOCUMENT:
             return Check("files", Outcome.OPEN, f"{path} is too large to be read")
         data = path.read_bytes()
+        refuse_duplicate_keys(data)
         former = read_former(data)
         return decoding.decode(data, AssetDocument) if former is None else current_document(former, client)
     except PolyshareError as error:
         return Check("files", Outcome.OPEN if isinstance(error, Undecided) else Outcome.REFUTED, error.message)
-    except (OSError, msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+    except (OSError, msgspec.MsgspecError, ValueError, RecursionError) as error:
         return Check("files", Outcome.OPEN, f"{path} can't be read: {error}")
 
 

@@ -5,7 +5,7 @@ Such a folder has no proof. Its files are verified against the new record, which
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -14,9 +14,7 @@ from polyshare.domain import decoding
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FIELDS, FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Undecided
-
-if TYPE_CHECKING:
-    from polyshare.client import Client
+from polyshare.verify.registry import Registry
 
 
 class _Relative(msgspec.Struct):
@@ -57,7 +55,7 @@ def read_former(data: bytes) -> FormerDocument | None:
     return former if former.lineage else None
 
 
-def current_document(former: FormerDocument, client: Client | None) -> AssetDocument:
+def current_document(former: FormerDocument, client: Registry | None) -> AssetDocument:
     """The asset's document from the upgraded registry. Raises Undecided without it, Mismatch or Invalid."""
     needs = "these files were fetched in format 1, so their new record is needed"
     if client is None:

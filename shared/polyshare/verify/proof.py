@@ -83,6 +83,10 @@ class ProvenState:
         value = trie.read(self._nodes, self._account(address)[0], slot)
         return rlp.octets(rlp.decode(value)).rjust(32, b"\0") if value else bytes(32)
 
+    def preimage(self, digest: bytes) -> bytes | None:
+        """The bytes with this Keccak-256 digest, if the proof has them."""
+        return self._nodes.get(digest)
+
     def _account(self, address: bytes) -> tuple[bytes, bytes]:
         """The root of a contract's storage, and the hash of its code."""
         account = trie.read(self._nodes, self._header.state_root, address)

@@ -16,6 +16,7 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.tables import table
 from polyshare.errors import Invalid
+from polyshare.ledger.record import FAILED
 from polyshare.verify.migrated import migration
 
 
@@ -36,8 +37,25 @@ class Check:
     detail: str
     needed: bool = True
 
+    @property
+    def label(self) -> str:
+        """The name for display."""
+        return self.name
+
+
+class FieldCheck(Check):
+    """The check of a disclosed field. Its registrant chose the name, which must not pass for that of a claim."""
+
+    @property
+    def label(self) -> str:
+        return f"field {self.name}"
+
 
 USED = "; the job used its content"  # in the details of the checks of a model's inputs
+DECLARED = " (declared at import, not proven)"  # in those of an imported model's sources
+SOURCES = "sources not revoked"
+_REGISTERED = ("document", "record", "contract", "block", "ledger")
+_RESULT = ("record", "block", "ledger", "result")
 _IDENTITY = ("files", "content", "document", "record", "contract", "block", "ledger", "result")
 
 
@@ -52,6 +70,8 @@ class Report:
     block: int | None = None  # of the ledger's state that was checked
     time: int | None = None  # of that block, in Unix seconds
     vouched: str | None = None  # who vouches for the block
+    revoked_sources: tuple[str, ...] = ()  # such as "dataset acme/digits@1"
+    partial: bool = False  # whether the asset has files that were not checked
 
     @cached_property
     def claims(self) -> tuple[Check, ...]:
@@ -60,15 +80,47 @@ class Report:
 
     @property
     def verdict(self) -> str:
-        """verified, revoked, mismatch, or undecided."""
-        if refuted := {check.name for check in self.checks if check.outcome == Outcome.REFUTED and check.needed}:
-            return "revoked" if refuted == {"revocation"} else "mismatch"
+        """verified, revoked (the asset or a source), mismatch, or undecided."""
+        if refuted := {check.label for check in self.checks if check.outcome == Outcome.REFUTED and check.needed}:
+            return "revoked" if refuted <= {"revocation", SOURCES} else "mismatch"
         if not self.checks or any(check.outcome == Outcome.OPEN and check.needed for check in self.checks):
             return "undecided"
         return "verified"
 
+    @property
+    def summary(self) -> str:
+        """The verdict in one line."""
+        refuted = {check.label for check in self.checks if check.outcome == Outcome.REFUTED}
+        match self.verdict:
+            case "mismatch":
+                return "NOT VERIFIED: a claim is refuted"
+            case "undecided":
+                return "NOT VERIFIED: a claim could not be checked"
+            case "revoked":
+                return "REVOKED" if "revocation" in refuted else "SOURCE REVOKED"
+        limits = {
+            "only the disclosed fields, as their registrant stated them": self.document is None,
+            "only some of the asset's files": self.partial,
+            "a source is revoked, which you allowed": bool(self.revoked_sources),
+            "a repetition contradicts it": "reproduced" in refuted,
+            "no newer proof was available": any(check.label == "newer proof" for check in self.checks),
+        }
+        found = "; ".join(text for text, applies in limits.items() if applies)
+        return f"VERIFIED: {found}" if found else "VERIFIED"
+
+    @property
+    def subject(self) -> str:
+        """The asset's kind and name, marked unless the ledger proves them; empty without a document."""
+        document = self.document
+        if document is None:
+            return ""
+        name = f"{document.organisation}/{document.name}@{document.version}" if document.name else document.id
+        is_proven = _claim(self, "", _REGISTERED, "").outcome == Outcome.PROVEN
+        return f"{document.kind.replace('_', ' ')} {name}" + ("" if is_proven else " (name not proven)")
+
     def _repr_html_(self) -> str:
-        return table([{"claim": one.name, "outcome": one.outcome, "detail": one.detail} for one in self.claims])
+        rows = [("verdict", self.verdict, self.summary), *((one.label, one.outcome, one.detail) for one in self.claims)]
+        return table([{"claim": name, "outcome": outcome, "detail": detail} for name, outcome, detail in rows])
 
     @property
     def exit_code(self) -> int:
@@ -87,14 +139,22 @@ class Report:
         return {
             "path": self.path,
             "verdict": self.verdict,
+            "summary": self.summary,
+            "partial": self.partial,
             "asset": asset,
             "revoked": msgspec.to_builtins(self.revoked),
+            "revoked_sources": list(self.revoked_sources),
             "block": self.block,
             "time": self.time,
             "vouched": self.vouched,
             "claims": [msgspec.to_builtins(claim) for claim in self.claims],
             "checks": [msgspec.to_builtins(check) for check in self.checks],
         }
+
+
+def minute(seconds: int) -> str:
+    """A Unix time as reports show it."""
+    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(seconds))
 
 
 def _claims(report: Report) -> Iterator[Check]:
@@ -105,21 +165,24 @@ def _claims(report: Report) -> Iterator[Check]:
     is_job = document.kind in (Kind.MODEL.label, Kind.TRANSLATION.label)
     files = _detail(report, "files") or "the files were not checked"
     yield _claim(report, "identity", _IDENTITY if is_job else _IDENTITY[:-1], files)
-    at = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(report.time or 0))
-    yield _claim(report, "registered", ("record", "contract", "block", "ledger"), f"by {at}")
+    at = minute(report.time or 0)
+    yield _claim(report, "registered", _REGISTERED, f"by {at}")
     if migrated := migration(document):
-        yield _claim(report, "migrated", ("record", "contract", "block", "ledger"), migrated)
-    yield _claim(report, "made from", ("record", "block", "ledger", "lineage"), _origin(report, document))
-    if document.kind == Kind.MODEL.label:
-        yield _claim(report, "training", ("record", "block", "ledger", "result"), "the platform ran it")
+        yield _claim(report, "migrated", _REGISTERED, migrated)
+    yield from _origin(report, document)
+    if document.result is not None and document.result.outcome == FAILED:
+        name = "training" if document.kind == Kind.MODEL.label else "agreement"
+        yield _unproven(_claim(report, name, _RESULT, "the job failed"))
+    elif document.kind == Kind.MODEL.label:
+        yield _claim(report, "training", _RESULT, "the platform ran it")
     elif document.kind == Kind.IMPORTED_MODEL.label:
         yield Check("training", Outcome.OPEN, "imported: the platform did not train it", needed=False)
     elif document.kind == Kind.TRANSLATION.label:
-        yield _claim(report, "agreement", ("record", "block", "ledger", "result"), _agreement(document))
+        yield _agreement(report, document)
     if any(check.name == "signature" for check in report.checks):
         yield _claim(report, "signed", ("record", "signature"), _detail(report, "signature"))
     yield _claim(report, "not revoked", ("block", "ledger", "revocation"), f"as of {at}")
-    for name in ("newest", "reproduced", "newer proof"):
+    for name in (SOURCES, "newest", "reproduced", "same content", "newer proof"):
         yield from (check for check in report.checks if check.name == name)
 
 
@@ -138,21 +201,38 @@ def _claim(report: Report, name: str, needs: tuple[str, ...], detail: str) -> Ch
     return Check(name, Outcome.PROVEN, detail)
 
 
-def _origin(report: Report, document: AssetDocument) -> str:
-    parents = [check.detail.removesuffix(USED) for check in report.checks if check.name == "lineage"]
-    if document.request is None:
-        return "; ".join(parents)
-    request = document.request.request
-    parameters = request.get("parameters")
-    chosen = parameters.items() if isinstance(parameters, dict) else ()
-    environment = str(request.get("environment"))[:40] + "…"
-    return "; ".join([*parents, f"by {environment}", *(f"{name}={value}" for name, value in chosen)])
+def _unproven(claim: Check) -> Check:
+    """A claim that stays open although its checks succeed."""
+    return Check(claim.name, Outcome.OPEN, claim.detail, needed=False) if claim.outcome == Outcome.PROVEN else claim
 
 
-def _agreement(document: AssetDocument) -> str:
-    """What the platform measured when it compared a translation with its model."""
+def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
+    needs = "record", "block", "ledger", "lineage"
+    sources = [check.detail.removesuffix(USED) for check in report.checks if check.name == "lineage"]
+    if document.kind == Kind.IMPORTED_MODEL.label:
+        yield _unproven(_claim(report, "made from", needs, "; ".join(sources)))
+        return
+    proven = [one for one in sources if not one.endswith(DECLARED)]
+    if document.request is not None:
+        request = document.request.request
+        parameters = request.get("parameters")
+        chosen = parameters.items() if isinstance(parameters, dict) else ()
+        proven += [f"by {str(request.get('environment'))[:40]}…", *(f"{name}={value}" for name, value in chosen)]
+    yield _claim(report, "made from", needs, "; ".join(proven))
+    if declared := [one for one in sources if one.endswith(DECLARED)]:
+        yield Check("declared sources", Outcome.OPEN, "; ".join(declared), needed=False)
+
+
+def _agreement(report: Report, document: AssetDocument) -> Check:
+    """The platform's comparison of a translation with its model. It is proven only without reservations."""
     try:
         measured = Metadata.from_json(document.result.metadata).values() if document.result else {}
     except Invalid:
-        return "unknown"
-    return f"{measured.get('agreement')}; the outputs differ by at most {measured.get('max_absolute_difference')}"
+        measured = {}
+    verdict = str(measured.get("agreement")).replace("_", " ")  # format 1 has underscores
+    verdict = verdict.replace("agrees except", "agrees with exceptions (see certificate.json)")
+    if measured.get("test_data") == "generated inputs only":
+        verdict = verdict.removesuffix(" on generated inputs") + " on generated inputs; no real row was compared"
+    detail = f"{verdict}; the compared outputs differ by at most {measured.get('max_absolute_difference')}"
+    claim = _claim(report, "agreement", _RESULT, detail if "agreement" in measured else "unknown")
+    return claim if verdict == "agrees" else _unproven(claim)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from hashlib import sha256
 
@@ -14,23 +14,17 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
-from polyshare.ledger.record import (
-    FAILED,
-    SUCCESSOR,
-    Record,
-    asset_address,
-    clone_code,
-    result_digest,
-    revocation_digest,
-)
+from polyshare.ledger.record import FAILED, Record, asset_address, clone_code, result_digest
 from polyshare.ports import AssetState, TrustRoot
 from polyshare.verify.attestations import check_attestations
-from polyshare.verify.document import check_content, content_of, manifest_of, signed_by
-from polyshare.verify.lineage import Read, check_lineage
+from polyshare.verify.document import check_content, content_of, manifest_of, sealed_count, signed_by
+from polyshare.verify.lineage import Read, ancestors_of, check_lineage
 from polyshare.verify.migrated import migration
 from polyshare.verify.proof import ProvenState
 from polyshare.verify.report import Check, Outcome
+from polyshare.verify.revocation import check_revocation, check_sources, revocations
 from polyshare.verify.signature import fingerprint, parse_key
+from polyshare.verify.versions import check_newest
 
 
 @dataclass
@@ -40,7 +34,9 @@ class Steps:
     document: AssetDocument
     checks: list[Check]
     pinned: TrustRoot | None
+    allow_revoked: bool = False
     revoked: RevokedDocument | None = None
+    revoked_sources: tuple[str, ...] = ()
     _packed: Record = field(init=False)
 
     def check_document(self) -> bool:
@@ -65,8 +61,13 @@ class Steps:
             if self._ledger(state):
                 if self._packed.kind in (Kind.MODEL, Kind.TRANSLATION):
                     self._guard("result", lambda: self._result(state))
-                self._revocation(state)
-                self.checks += check_lineage(self.document, self._packed, self.pinned, read)
+                digests = revocations(self._address, self._packed, read)
+                check, self.revoked = check_revocation(self.document, digests, state.block)
+                self.checks.append(check)
+                ancestors = ancestors_of(self._packed, self.pinned, read, self.document.lineage)
+                self.checks += check_lineage(self.document, self._packed, ancestors)
+                self.checks += check_sources(ancestors, allow_revoked=self.allow_revoked)
+                self.revoked_sources = tuple(one.name for one in ancestors if one.is_revoked)
                 return True
         except Unavailable as error:
             self.add("ledger", Outcome.OPEN, error.message)
@@ -78,6 +79,15 @@ class Steps:
         """Step 11."""
         self._guard("newest", lambda: self._newest(state))
         self._guard("reproduced", lambda: self._reproduced(state))
+
+    def count_revocations(self, read: Read) -> tuple[int, int]:
+        """The revocations of the asset, and of its sources, that a proof shows."""
+        assert self.pinned is not None
+        own = sources = 0
+        with suppress(Invalid, Mismatch):
+            own = len(revocations(self._address, self._packed, read))
+            sources = sum(one.is_revoked for one in ancestors_of(self._packed, self.pinned, read))
+        return own, sources
 
     def add(self, name: str, outcome: Outcome, detail: str, *, needed: bool = True) -> None:
         self.checks.append(Check(name, outcome, detail, needed))
@@ -94,6 +104,8 @@ class Steps:
             )
             return
         check_content(content)
+        if content.total is not None and sealed_count(document) not in (None, content.total):
+            raise Mismatch("its number of files differs from the sealed metadata")
         self.add("content", Outcome.PROVEN, f"the files belong to content root {content.root[:16]}…")
 
     # 3
@@ -228,30 +240,12 @@ class Steps:
         else:
             self.add("result", Outcome.PROVEN, "files, run record and result metadata match the ledger")
 
-    # 9
-    def _revocation(self, state: AssetState) -> None:
-        revoked = self.document.revoked
-        if not any(state.revocation):
-            if revoked is not None:
-                self.revoked = revoked
-                self.add("revocation", Outcome.OPEN, "revoked, but not on the ledger yet")
-            else:
-                self.add("revocation", Outcome.PROVEN, f"not revoked as of block {state.block}")
-        elif revoked is not None and revocation_digest(revoked.reason, revoked.at) == state.revocation:
-            self.revoked = revoked
-            self.add("revocation", Outcome.REFUTED, f"REVOKED on {_day(revoked.at)}: {revoked.reason}")
-        else:
-            self.revoked = RevokedDocument("", 0, True)
-            hint = f"for the reason, run polyshare show {self.document.id}"
-            self.add("revocation", Outcome.REFUTED, f"REVOKED after these files were fetched; {hint}")
-
     # 11
     def _newest(self, state: ProvenState) -> None:
-        successor = state.word(self._address, SUCCESSOR)[12:]
-        if any(successor):
-            self.add("newest", Outcome.REFUTED, f"there is a newer version, 0x{successor.hex()}", needed=False)
-        elif self.document.version is not None:
-            self.add("newest", Outcome.PROVEN, "no newer version", needed=False)
+        assert self.pinned is not None
+        check = check_newest(self.document, state, self.pinned)
+        if check.outcome != Outcome.PROVEN or self.document.version is not None:
+            self.checks.append(check)
 
     def _reproduced(self, state: ProvenState) -> None:
         assert self.pinned is not None
@@ -280,7 +274,3 @@ def _kind(label: str) -> Kind:
         if kind.label == label:
             return kind
     raise Invalid(f"unknown kind of asset: {label[:50]!r}")
-
-
-def _day(at: float) -> str:
-    return time.strftime("%Y-%m-%d", time.gmtime(at))

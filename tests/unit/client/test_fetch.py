@@ -257,6 +257,18 @@ def test_revocation_that_the_registry_hides_is_shown(registry: Any, client: Clie
         assert wary.checked_document(world.dataset.id).revoked is not None
 
 
+@pytest.mark.parametrize("source", ["dataset", "model"])
+def test_only_its_model_revokes_a_translation(registry: Any, client: Client, tmp_path: Path, source: str) -> None:
+    ledger = FakeLedger()
+    world = World(tmp_path, ledger)
+    withheld = msgspec.structs.replace(world.translation, lineage=[])
+    pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
+    with Client(replace(client.profile, ledger=pinned)) as wary:
+        world.revoke(getattr(world, source), "leaked", 1_700_000_000)
+        registry.documents[withheld.id] = msgspec.to_builtins(world.proven(withheld))
+        assert (wary.checked_document(withheld.id).revoked is not None) == (source == "model")
+
+
 def test_file_that_is_not_proven_to_be_on_the_ledger_is_not_opened(
     registry: Any, client: Client, tmp_path: Path
 ) -> None:

@@ -12,7 +12,9 @@ import pytest
 
 from polyshare.api import Disclosure
 from polyshare.cli import main
+from polyshare.domain.assets import Kind
 from polyshare.errors import Conflict, Invalid
+from polyshare.ledger.record import trust_root_document
 from polyshare.verify.disclosure import disclose, verify_disclosure
 
 
@@ -29,6 +31,7 @@ def test_chosen_fields_are_proven_and_nothing_else_is_shown(world: Any) -> None:
     disclosure = disclose(document, ["licence"])
     code, claims = judge(world, disclosure)
     assert code == 0
+    assert claims.pop("revocation").startswith("not revoked as of 20")
     assert claims == {"asset": f"the dataset {world.dataset.address} is on the ledger", "licence": "CC0"}
     report = verify_disclosure(disclosure, replace(world.ledger.trust_root(), finality=world.ledger.finality()))
     found = world.verify(world.fetch(document), node=False)
@@ -76,3 +79,34 @@ def test_disclosure_needs_a_trust_root(
     file.write_bytes(msgspec.json.encode(disclose(world.proven(world.dataset), ["licence"])))
     assert main(["verify", str(file)]) == 2
     assert "pass --trust" in capsys.readouterr().err
+
+
+def test_revoked_sources_and_models_count(world: Any) -> None:
+    world.revoke(world.dataset, "poisoned", 1)
+    code, claims = judge(world, disclose(world.proven(world.translation), ["kind"]))
+    assert (code, claims["sources not revoked"]) == (1, f"REVOKED: dataset {world.dataset.address}")
+    world.revoke(world.model, "backdoor", 1)
+    _, claims = judge(world, disclose(world.proven(world.translation), ["kind"]))
+    assert claims["revocation"] == "the asset is REVOKED with its model"
+
+
+def test_disclosure_passes_for_no_claim_and_no_file(
+    world: Any, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    trust, root = tmp_path / "trust.json", replace(world.ledger.trust_root(), finality=world.ledger.finality())
+    trust.write_text(json.dumps(trust_root_document(root)))
+    asset = world.add(Kind.IMPORTED_MODEL, "mine", {"a": b"1"}, training="the platform ran it")
+    data = msgspec.json.encode(disclose(world.proven(asset), ["training"]))
+    folder = world.fetch(world.proven(world.model))
+
+    def code(name: str, content: bytes) -> int:
+        (folder / name).write_bytes(content)
+        return main(["verify", str(folder / name), "--offline", "--trust", str(trust)])
+
+    assert code("model.skops", data) == 1
+    assert code("fields.json", data.replace(b'"value":', b'"value":"other","value":')) == 1
+    assert "duplicate key" in capsys.readouterr().err
+    assert code("fields.json", data) == 0
+    printed = capsys.readouterr().out
+    assert printed.startswith("VERIFIED: only the disclosed fields")
+    assert "✓ field training" in printed

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -11,6 +12,7 @@ import msgspec
 import pytest
 
 from polyshare.api import FileDocument
+from polyshare.domain.assets import Kind
 from polyshare.domain.listing import Listing
 from polyshare.domain.manifest import LIST, content_root
 from polyshare.domain.metadata import Metadata
@@ -20,7 +22,7 @@ from polyshare.transport.progress import Silent
 from polyshare.verify import verify
 from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only
 from polyshare.verify.local_files import identify
-from tests.support.proven_world import World
+from tests.support.proven_world import FILES, World
 
 
 class Registry:
@@ -39,7 +41,9 @@ class Registry:
         return self._listed("file")
 
     def _listed(self, by: str) -> Any:
-        return SimpleNamespace(assets=[SimpleNamespace(id=self._document.id)] * self._counts[by])
+        return SimpleNamespace(
+            assets=[SimpleNamespace(id=self._document.id, erased=False)] * self._counts[by], cursor=None
+        )
 
     def document(self, ref: str) -> Any:
         assert ref == self._document.id
@@ -72,9 +76,7 @@ def test_folder_is_found_by_its_content_root(world: World, folder: Path) -> None
     assert client.asked == [world.dataset.content.root]
     (folder / ".hidden").write_text("x")
     _, detail, _ = found(folder, Registry(world.dataset, by_root=3))
-    assert detail == (
-        "2 files, found in the registry by content; 2 more assets have it too; 1 hidden files or folders skipped"
-    )
+    assert detail == ("2 files, found in the registry by content; 1 hidden files or folders skipped")
 
 
 def test_single_file_is_found_by_its_sha256(world: World, folder: Path) -> None:
@@ -84,6 +86,39 @@ def test_single_file_is_found_by_its_sha256(world: World, folder: Path) -> None:
     assert (outcome, detail) == ("proven", "1 file, found in the registry by content")
     assert [one.path for one in files_of(document)] == ["train/a.csv"]
     assert client.asked == [files_of(document)[0].digest[7:]]
+
+
+@pytest.mark.parametrize("inner", ["", "train/a.csv"])
+def test_every_asset_with_the_content_is_checked(world: World, folder: Path, inner: str) -> None:
+    known = {one.id: one for one in (world.add(Kind.DATASET, "copy", FILES), world.dataset)}
+    page = SimpleNamespace(assets=list(known.values()), cursor=None)
+
+    class Several(Registry):
+        profile = "another"
+
+        def _listed(self, by: str) -> Any:
+            return page
+
+        def document(self, ref: str) -> Any:
+            return world.proven(known[ref])
+
+    client: Any = Several(None)
+    root = replace(world.ledger.trust_root(), finality=world.ledger.finality())
+    assert verify(folder / inner, root, client=client).verdict == "verified"
+    page.cursor = "more"
+    assert verify(folder / inner, root, client=client).verdict == "undecided"
+    page.cursor = None
+    world.revoke(world.dataset, "poisoned", 1)
+    report = verify(folder / inner, root, client=client)
+    assert (report.verdict, report.subject) == ("revoked", "dataset local/digits@1")
+    assert report.claims[-1].detail == "dataset local/copy@1 (verified)"
+
+
+def test_link_to_another_file_of_the_asset_is_refuted(world: World) -> None:
+    file = world.fetch(world.dataset) / "test/b.csv"
+    file.unlink()
+    file.symlink_to("../train/a.csv")
+    assert world.verify(file).verdict == "mismatch"
 
 
 def test_unknown_files_stay_open(world: World, folder: Path) -> None:

@@ -62,17 +62,6 @@ def test_extra_files_are_a_mismatch(world: Any) -> None:
     assert world.verify(folder).exit_code == 1
 
 
-def test_absent_files_are_named_and_the_others_verified(world: Any) -> None:
-    folder = world.fetch(world.dataset)
-    (folder / "train" / "a.csv").unlink()
-    report = world.verify(folder)
-    assert report.verdict == "verified"
-    assert "1 others of the asset were not checked: train/a.csv" in report.checks[0].detail
-    for path in [path for path in folder.rglob("*") if path.is_file() and path.name != "polyshare.json"]:
-        path.unlink()
-    assert world.verify(folder).exit_code == 1
-
-
 def test_document_can_prove_a_file_without_listing_the_others(world: Any) -> None:
     listing = Listing.of(manifest_of(files_of(world.dataset)))
     part = only(world.dataset, listing, lambda path: path == "train/a.csv")
@@ -152,7 +141,7 @@ def test_later_proof_of_a_forked_ledger_hides_no_revocation(tmp_path: Path) -> N
 
 def test_agreement_of_a_translation_is_shown(world: Any) -> None:
     claims = {claim.name: claim.detail for claim in world.verify(world.fetch(world.translation)).claims}
-    assert claims["agreement"] == "agrees; the outputs differ by at most 0.5"
+    assert claims["agreement"] == "agrees; the compared outputs differ by at most 0.5"
 
 
 def test_record_with_another_environment_than_the_request_is_a_mismatch(tmp_path: Path) -> None:
@@ -287,9 +276,6 @@ def test_revocation_is_found_on_the_ledger(world: Any) -> None:
     untold = world.verify(world.fetch(world.dataset))
     assert untold.exit_code == 1
     assert untold.revoked is not None
-    child = world.verify(world.fetch(world.model))
-    assert child.exit_code == 0
-    assert any("REVOKED" in check.detail for check in child.checks if check.name == "lineage")
 
 
 def test_lineage_from_a_withheld_dataset_is_established_by_the_ledger(world: Any) -> None:
@@ -361,7 +347,7 @@ def test_job_input_different_from_its_parent_is_a_mismatch(world: Any) -> None:
     world.model = msgspec.structs.replace(
         model, result=msgspec.structs.replace(model.result, content=world.dataset.content)
     )
-    stranger = world._asset(Kind.TRANSLATION, None, {"model.onnx": b"graph"}, parent=world.model)
+    stranger = world.add(Kind.TRANSLATION, None, {"model.onnx": b"graph"}, parent=world.model)
     report = world.verify(world.fetch(stranger))
     assert report.exit_code == 1
     assert any("the job used different content" in check.detail for check in report.checks)

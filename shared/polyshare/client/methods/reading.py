@@ -6,6 +6,7 @@ import tempfile
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -47,12 +48,14 @@ class Reading(Queries):
         The document is first checked against the pinned ledger; raises Mismatch if that fails. `part` is main, source
         (the training code) or report. `paths` are files, folders or patterns such as *.csv, if not all files are
         wanted; the saved document then proves them without listing the others. `force` overwrites existing files.
+        A revocation does not stop it: see `revoked_sources` and `document.revoked` of the result.
         """
         from polyshare.client.download import fetch
 
         progress = progress or default_progress()
-        document = self.checked_document(ref, proven=False)  # `verify` says what is open
-        return fetch(self._endpoint, document, Path(folder), paths, part=part, force=force, progress=progress)
+        document, report = self._check(ref, proven=False)  # `verify` says what is open
+        fetched = fetch(self._endpoint, document, Path(folder), paths, part=part, force=force, progress=progress)
+        return replace(fetched, revoked_sources=report.revoked_sources, document=document)
 
     def files(self, ref: str | api.AssetDocument) -> Listing:
         """The files of an asset, sorted by path, checked against the ledger. Each has a path, a size and a SHA-256."""
@@ -103,7 +106,7 @@ class Reading(Queries):
             return None
         document = self.checked_document(newest)
         record = Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record))
-        if bytes.fromhex(model.address[2:]) not in record.parents:
+        if bytes.fromhex(model.address[2:]) != record.parents[0]:
             raise Mismatch(f"the registry's translation of {model.id} was made from another model")
         return document
 
@@ -123,6 +126,9 @@ class Reading(Queries):
         Waits up to 15 seconds until a new asset is on the ledger. Raises Conflict if it is not proven then, unless
         `proven` is False or no ledger is pinned.
         """
+        return self._check(ref, proven=proven)[0]
+
+    def _check(self, ref: str | api.AssetDocument, *, proven: bool) -> tuple[api.AssetDocument, Report]:
         from polyshare.verify import LocalFiles, verify_document
         from polyshare.verify.document import content_of
 
@@ -134,7 +140,7 @@ class Reading(Queries):
             document = self.document(document.id)
         document.proof = None  # it was not compared with what is known of the ledger
         with suppress(NotFound, Unavailable):  # nothing is proven then, but nothing refuted either
-            document.proof = self.prove(document.address)
+            document.proof = self._prove_asset(document.address)
         content = content_of(document)
         if content is not None and content.total is not None:
             raise Mismatch(
@@ -142,7 +148,9 @@ class Reading(Queries):
             )
         source = self.proofs()
         known = source if source.trusted else None  # otherwise the document has the registry's newest proof
-        report = verify_document(LocalFiles(document, ()), self.trusted().trust_root(), source=known)
+        report = verify_document(
+            LocalFiles(document, ()), self.trusted().trust_root(), source=known, allow_revoked=True
+        )
         for check in report.checks:
             if check.outcome == "refuted" and check.needed and check.name != "revocation":
                 detail = f"the registry's document of {document.id} is wrong: {check.detail}"
@@ -154,7 +162,7 @@ class Reading(Queries):
                 why = (one.detail for one in report.checks if one.outcome == "open" and one.name not in others)
                 raise Conflict(f"{document.id} is not proven yet: {next(why, 'the registry sent no proof')}")
         document.revoked = report.revoked or document.revoked  # the ledger's word, if the registry hides it
-        return document
+        return document, report
 
     def prove(self, address: str) -> api.LedgerProof:
         """Prove the current state of a contract and of its ancestors. Raises NotFound if it isn't on the ledger yet.
@@ -174,16 +182,46 @@ class Reading(Queries):
             memory.extend(proof.log, Header(proof.block.header).time)
         return proof
 
-    def verify(self, path: str | PathLike[str], *, rpc: str | None = None, progress: Progress | None = None) -> Report:
+    def _prove_asset(self, address: str) -> api.LedgerProof:
+        """A proof that also shows whether the trainings of the next versions failed, if the caller can read them."""
+        from polyshare.verify.versions import outcome_nodes
+
+        def result_of(version: str) -> api.RelativeResult | None:
+            return next((one.result for one in self.lineage(version).assets), None)
+
+        proof = self.prove(address)
+        with suppress(PolyshareError):  # the claim `newest` stays open then
+            for node in outcome_nodes(proof, bytes.fromhex(address[2:]), result_of):
+                proof.nodes.append(node)
+        return proof
+
+    def verify(
+        self,
+        path: str | PathLike[str],
+        *,
+        rpc: str | None = None,
+        progress: Progress | None = None,
+        partial: bool = False,
+        allow_revoked: bool = False,
+    ) -> Report:
         """Identify a file or folder and check what is claimed of it, with the newest proof that the registry has.
 
-        `rpc` is the URL of a ledger node to ask for that proof instead.
+        `rpc` is the URL of a ledger node to ask for that proof instead. `partial` accepts missing files.
+        `allow_revoked` accepts revoked sources, but no revoked asset.
         """
         from polyshare.verify import node_source, verify
 
         root = self.trusted().trust_root()
         source = node_source(rpc, root) if rpc and root else self.proofs()
-        return verify(Path(path), root, client=self, source=source, progress=progress or default_progress())
+        return verify(
+            Path(path),
+            root,
+            client=self,
+            source=source,
+            progress=progress or default_progress(),
+            partial=partial,
+            allow_revoked=allow_revoked,
+        )
 
     def trusted(self) -> Profile:
         """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
@@ -203,9 +241,13 @@ class Reading(Queries):
             return node_source(profile.rpc, root)
 
         def prove(document: api.AssetDocument) -> api.LedgerProof:
-            proof = self.prove(document.address)
-            with suppress(PolyshareError):  # the document may be older than attestations on the ledger
-                document.attestations = self.document(document.id).attestations
+            proof = self._prove_asset(document.address)
+            with suppress(PolyshareError):  # the document may be older than attestations and revocations
+                current = self.document(document.id)
+                document.attestations, document.revoked = current.attestations, current.revoked or document.revoked
+                revoked = {one.address for one in current.lineage if one.revoked}
+                for relative in document.lineage:
+                    relative.revoked |= relative.address in revoked
             return proof
 
         return ProofSource(prove)

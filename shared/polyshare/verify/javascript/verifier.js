@@ -17,6 +17,10 @@ const EMPTY_TRIE = keccak(Uint8Array.of(0x80))
 const [RESULT, REVOCATION, SUCCESSOR, ATTESTATIONS] = [0, 1, 2, 3] // storage slots
 const MOST_ANCESTORS = 1000
 const MOST_ATTESTATIONS = 1000
+const MAX_VERSIONS = 100
+const FAILED = 2 // a job's outcome
+const SOURCES = 'sources not revoked'
+const DECLARED = ' (declared at import, not proven)'
 const DEEPEST = 8 // nested lists in RLP
 
 class Refuted extends Error {}
@@ -27,8 +31,9 @@ class Open extends Error {}
  *
  * `document` and `trust` are the parsed JSON of polyshare.json and of `polyshare trust show --json`. `files` has the size
  * and the SHA-256 (hexadecimal) of each file, by its path. `listing` is the text of polyshare.files.gz, if there is one.
+ * `partial` accepts missing files. `allowRevoked` accepts revoked sources, but no revoked asset.
  */
-export function verify(given, trust, files, listing = null) {
+export function verify(given, trust, files, listing = null, { partial = false, allowRevoked = false } = {}) {
   const document = listing === null ? given : withListing(given, listing)
   if (!document || typeof document !== 'object' || !KINDS[document.kind]) throw new Error('this is not a polyshare.json')
   if (document.lineage?.[0]?.content_root !== undefined) {
@@ -45,17 +50,18 @@ export function verify(given, trust, files, listing = null) {
       return false
     }
   }
-  /** A check that gives an outcome and a detail, or nothing. A verification can succeed without it. */
+  /** A check that gives an outcome and a detail, or nothing. It is not needed unless it says so. */
   const aside = (name, run) => {
     try {
       const found = run()
-      if (found) add(name, ...found, false)
+      if (found) add(name, found[0], found[1], found[2] ?? false)
     } catch (error) {
       add(name, 'refuted', error.message)
     }
   }
   let block = null
-  step('files', () => checkFiles(document, files))
+  let ancestors = []
+  step('files', () => checkFiles(document, files, partial))
   let record = null
   if (step('record', () => checkRecord(document, (record = decodeRecord(document.kind, bytes(document.record)))))) {
     step('content', () => checkContent(document))
@@ -68,18 +74,45 @@ export function verify(given, trust, files, listing = null) {
       const state = provenState(document.proof, block.header)
       if (step('ledger', () => checkLedger(document, record, trust, state))) {
         if (JOBS.includes(document.kind)) step('result', () => checkResult(document, state))
-        step('revocation', () => checkRevocation(document, state))
-        step('lineage', () => checkLineage(document, record, trust, state))
-        aside('newest', () => checkNewest(document, state))
+        step('revocation', () => checkRevocation(document, record, state))
+        step('lineage', () => checkLineage(document, record, (ancestors = ancestorsOf(document, record, trust, state))))
+        aside(SOURCES, () => checkSources(ancestors, allowRevoked))
+        aside('newest', () => checkNewest(document, trust, state))
         aside('reproduced', () => checkAttestations(document, trust.signers ?? {}, state))
       }
     }
   }
   const time = block && new Date(block.header.time * 1000).toISOString().slice(0, 16).replace('T', ' ') + ' UTC'
-  const claims = claimsOf(document, checks, time)
-  const outcomes = claims.filter((claim) => claim.needed).map((claim) => claim.outcome)
-  const exitCode = outcomes.includes('refuted') ? 1 : outcomes.includes('open') ? 2 : 0
-  return { claims, checks, vouched: block && block.by, time, exitCode }
+  const claims = claimsOf(document, checks, time, ancestors)
+  const verdict = verdictOf(checks)
+  const isRefuted = (name) => checks.some((check) => check.name === name && check.outcome === 'refuted')
+  const limits = [
+    verdict === 'verified' && totalOf(document) !== Object.keys(files).length && "only some of the asset's files",
+    ancestors.some((one) => one.isRevoked) && 'a source is revoked, which you allowed',
+    isRefuted('reproduced') && 'a repetition contradicts it',
+  ].filter(Boolean)
+  const [exitCode, summary] = {
+    verified: [0, limits.length ? `VERIFIED: ${limits.join('; ')}` : 'VERIFIED'],
+    revoked: [1, isRefuted('revocation') ? 'REVOKED' : 'SOURCE REVOKED'],
+    mismatch: [1, 'NOT VERIFIED: a claim is refuted'],
+    undecided: [2, 'NOT VERIFIED: a claim could not be checked'],
+  }[verdict]
+  return { verdict, summary, subject: subjectOf(document, claims), claims, checks, vouched: block && block.by, time, exitCode }
+}
+
+/** Like JSON.parse, but refuses an object with a key twice: another reader could use the value that was not checked. */
+export function parse(json) {
+  const value = JSON.parse(json)
+  const objects = []
+  for (const [token, string, colon] of json.matchAll(/[{}]|("[^"\\]*(?:\\.[^"\\]*)*")\s*(:)?/g)) {
+    if (token === '{') objects.push(new Set())
+    if (token === '}') objects.pop()
+    if (!colon) continue
+    const key = JSON.parse(string)
+    if (objects.at(-1).has(key)) throw new Error(`duplicate key ${JSON.stringify(key.slice(0, 50))}`)
+    objects.at(-1).add(key)
+  }
+  return value
 }
 
 /** The SHA-256 of a File or Blob, in hexadecimal. Large ones are read in pieces, which Web Crypto can't do. */
@@ -90,7 +123,18 @@ export async function hash(file) {
   return hex(digest.digest())
 }
 
-function claimsOf(document, checks, time) {
+function verdictOf(checks) {
+  const needed = (outcome) => checks.filter((check) => check.needed && check.outcome === outcome)
+  if (needed('refuted').some((check) => !check.detail.startsWith('REVOKED') || !['revocation', SOURCES].includes(check.name))) return 'mismatch'
+  return needed('refuted').length ? 'revoked' : needed('open').length ? 'undecided' : 'verified'
+}
+
+function subjectOf({ kind, organisation, name, version, id }, claims) {
+  const isProven = claims.find((claim) => claim.name === 'registered').outcome === 'proven'
+  return `${kind.replace('_', ' ')} ${name ? `${organisation}/${name}@${version}` : id}${isProven ? '' : ' (name not proven)'}`
+}
+
+function claimsOf(document, checks, time, ancestors) {
   const identity = ['files', 'record', 'content', 'document', 'contract', 'block', 'ledger']
   const isJob = JOBS.includes(document.kind)
   const claim = (name, needs, detail) => {
@@ -102,40 +146,55 @@ function claimsOf(document, checks, time) {
   }
   const detail = (name) => checks.find((check) => check.name === name)?.detail
   const migrated = migration(document)
+  const registered = ['document', 'record', 'contract', 'block', 'ledger']
+  const result = ['record', 'block', 'ledger', 'result']
+  /** A claim that stays open although its checks succeed. */
+  const unproven = (found) => (found.outcome === 'proven' ? { ...found, outcome: 'open', needed: false } : found)
+  const declared = ancestors.filter((one) => !one.isUsed).map((one) => one.link + DECLARED).join('; ')
+  const origin = claim('made from', ['record', 'block', 'ledger', 'lineage'], detail('lineage') || declared || 'its record names no sources')
   const claims = [
     claim('identity', isJob ? [...identity, 'result'] : identity, detail('files')),
-    claim('registered', ['record', 'contract', 'block', 'ledger'], `by ${time}`),
-    ...(migrated ? [claim('migrated', ['record', 'contract', 'block', 'ledger'], migrated)] : []),
-    claim('made from', ['record', 'block', 'ledger', 'lineage'], detail('lineage')),
+    claim('registered', registered, `by ${time}`),
+    ...(migrated ? [claim('migrated', registered, migrated)] : []),
+    document.kind === 'imported_model' ? unproven(origin) : origin,
   ]
-  if (document.kind === 'model') claims.push(claim('training', ['record', 'block', 'ledger', 'result'], 'the platform ran it'))
-  if (document.kind === 'imported_model') {
+  if (isJob && declared) claims.push({ name: 'declared sources', outcome: 'open', detail: declared, needed: false })
+  if (document.result?.outcome === FAILED) {
+    claims.push(unproven(claim(document.kind === 'model' ? 'training' : 'agreement', result, 'the job failed')))
+  } else if (document.kind === 'model') {
+    claims.push(claim('training', result, 'the platform ran it'))
+  } else if (document.kind === 'imported_model') {
     claims.push({ name: 'training', outcome: 'open', detail: 'imported: the platform did not train it', needed: false })
-  }
-  if (document.kind === 'translation') {
-    claims.push(claim('agreement', ['record', 'block', 'ledger', 'result'], agreement(document)))
+  } else if (document.kind === 'translation') {
+    const measured = sealedValues(document.result)
+    const verdict = agreement(measured)
+    const compared = `${verdict}; the compared outputs differ by at most ${measured.max_absolute_difference}`
+    const found = claim('agreement', result, 'agreement' in measured ? compared : 'unknown')
+    claims.push(verdict === 'agrees' ? found : unproven(found))
   }
   if (detail('signature')) claims.push(claim('signed', ['record', 'signature'], detail('signature')))
-  const since = checks.filter(({ name }) => ['newest', 'reproduced'].includes(name))
+  const since = checks.filter(({ name }) => [SOURCES, 'newest', 'reproduced'].includes(name))
   return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since]
 }
 
 /** The former address and registration time of an asset from format 1. See polyshare.verify.migrated. */
 function migration(document) {
-  try {
-    const { polyshare_former_address: address, polyshare_former_time: time } = readMetadata(document.metadata).values
-    return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`
-  } catch {
-    return null
-  }
+  const { polyshare_former_address: address, polyshare_former_time: time } = sealedValues(document)
+  return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`
 }
 
-function agreement(document) {
+function agreement(measured) {
+  const verdict = String(measured.agreement).replaceAll('_', ' ').replace('agrees except', 'agrees with exceptions (see certificate.json)')
+  if (measured.test_data !== 'generated inputs only') return verdict
+  return `${verdict.replace(/ on generated inputs$/, '')} on generated inputs; no real row was compared`
+}
+
+/** The metadata of a document or of its result; empty if they are malformed, which a check reports. */
+function sealedValues(holder) {
   try {
-    const measured = readMetadata(document.result.metadata).values
-    return `${measured.agreement}; the outputs differ by at most ${measured.max_absolute_difference}`
+    return readMetadata(holder.metadata).values
   } catch {
-    return 'unknown'
+    return {}
   }
 }
 
@@ -153,7 +212,14 @@ function withListing(document, listing) {
 
 const contentOf = (document) => (document.result ? document.result.content : document.content)
 
-function checkFiles(document, files) {
+/** The number of the asset's files; null if unknown. The Merkle proof of a file does not prove it. */
+function totalOf(document) {
+  const { total = null, files } = contentOf(document)
+  const count = total === null ? files.length : sealedValues(document.result ?? document).files
+  return typeof count === 'number' ? count : null
+}
+
+function checkFiles(document, files, partial) {
   const listed = new Map((contentOf(document)?.files ?? []).map((file) => [file.path, file]))
   const changed = []
   let present = 0
@@ -164,9 +230,13 @@ function checkFiles(document, files) {
     present += 1
   }
   if (changed.length) throw new Refuted(`changed since registration: ${changed.slice(0, 5).join(', ')}`)
+  const missing = [...listed.keys()].filter((path) => !Object.hasOwn(files, path))
+  const more = missing.length > 5 ? ` and ${missing.length - 5} more` : ''
+  demand(partial || !missing.length, `missing, or not a regular file: ${missing.slice(0, 5).join(', ')}${more}`)
   if (!present) throw new Refuted("none of the asset's files are here")
-  const absent = (contentOf(document).total ?? listed.size) - present
-  return `${present} file${present === 1 ? '' : 's'}, as registered${absent ? `; ${absent} others were not checked` : ''}`
+  const total = totalOf(document)
+  const absent = total === null ? 'any' : total - present
+  return `${present} file${present === 1 ? '' : 's'}, as registered${absent ? `; ${absent} others of the asset were not checked` : ''}`
 }
 
 function checkContent(document) {
@@ -184,6 +254,7 @@ function checkContent(document) {
       const { index, hashes } = content.proofs[at]
       checkLeaf(leaf, index, content.total, hashes.map((one) => bytes(one, 32)), root)
     })
+    demand([null, content.total].includes(totalOf(document)), 'its number of files differs from the sealed metadata')
   }
   return `the files belong to content root ${content.root.slice(0, 16)}…`
 }
@@ -228,13 +299,7 @@ function checkRecord(document, record) {
   return 'content and metadata match the record'
 }
 
-function sealedSignature(document) {
-  try {
-    return migration(document) ? null : readMetadata(document.metadata).values.signature // format 1 had no signatures
-  } catch {
-    return null
-  }
-}
+const sealedSignature = (document) => (migration(document) ? null : sealedValues(document).signature) // format 1 had no signatures
 
 /** The registrant's SSH signature. See polyshare.verify.signature. */
 function checkSignature(document, signers) {
@@ -328,6 +393,10 @@ const commitment = (salt, root) => sha256(concat(utf8('polyshare/content/1'), sa
 const resultDigest = (outcome, content, metadata, provenance) =>
   keccak(concat(word(1), word(outcome), content, metadata, provenance))
 
+const revocationDigest = ({ reason, at }) => keccak(concat(word(64), word(at), abiBytes(utf8(reason))))
+
+const abiBytes = (data) => concat(word(data.length), data, new Uint8Array((32 - (data.length % 32)) % 32))
+
 function readMetadata(document) {
   demand(document?.schema === 1 && Array.isArray(document.fields) && Array.isArray(document.padding), 'malformed metadata')
   const fields = document.fields.map(({ name, value, salt }) => {
@@ -345,8 +414,7 @@ function readMetadata(document) {
 }
 
 function fieldLeaf({ name, value, salt }) {
-  const tail = (data) => concat(word(data.length), data, new Uint8Array((32 - (data.length % 32)) % 32))
-  const [first, second] = [tail(utf8(name)), tail(utf8(canonical(value)))]
+  const [first, second] = [abiBytes(utf8(name)), abiBytes(utf8(canonical(value)))]
   return keccak(keccak(concat(salt, word(96), word(96 + first.length), first, second)))
 }
 
@@ -378,7 +446,7 @@ function provenState(proof, header) {
     demand(code, `the proof lacks the code of the contract 0x${hex(address)}`)
     return { code, result: read(address, RESULT), revocation: read(address, REVOCATION) }
   }
-  return { asset, read }
+  return { asset, read, preimage: (digest) => nodes.get(hex(digest)) }
 }
 
 function checkLedger(document, record, trust, state) {
@@ -398,20 +466,59 @@ function checkResult(document, state) {
   if (!held.some(Boolean)) throw new Open('the result is not on the ledger yet')
   const expected = resultDigest(result.outcome, content, metadata, bytes(result.provenance, 32))
   demand(equal(held, expected), 'the result does not match the ledger')
-  return result.outcome === 2 ? 'the job failed, according to the ledger' : 'files, run record and metadata match the ledger'
+  return result.outcome === FAILED ? 'the job failed, according to the ledger' : 'files, run record and metadata match the ledger'
 }
 
-function checkRevocation(document, state) {
-  const reason = document.revoked ? `: ${document.revoked.reason}` : ''
-  demand(!state.asset(bytes(document.address, 20)).revocation.some(Boolean), `REVOKED${reason}`)
-  if (document.revoked) throw new Open('revoked, but not on the ledger yet')
+/** A translation is also revoked with its model. A reason is shown only if the ledger proves it. */
+function checkRevocation({ address, id, revoked }, record, state) {
+  const contracts = record.kind === 'translation' ? [[record.parents[0], 'REVOKED with its model']] : []
+  contracts.push([bytes(address, 20), 'REVOKED'])
+  const found = contracts.map(([one, words]) => [hex(state.asset(one).revocation), words])
+  const digests = new Map(found.filter(([digest]) => /[^0]/.test(digest)))
+  const words = Number.isSafeInteger(revoked?.at) && digests.get(hex(revocationDigest(revoked)))
+  if (words) throw new Refuted(`${words} on ${new Date(revoked.at * 1000).toISOString().slice(0, 10)}: ${revoked.reason}`)
+  demand(!digests.size, `${[...digests.values()][0]}; for the reason, run polyshare show ${id}`)
+  if (revoked) throw new Open('revoked, but not on the ledger yet')
   return 'not revoked'
 }
 
-function checkNewest(document, state) {
-  const successor = hex(state.read(bytes(document.address, 20), SUCCESSOR).slice(12))
-  if (/[^0]/.test(successor)) return ['refuted', `there is a newer version, 0x${successor}`]
-  return document.version === null ? null : ['proven', 'no newer version']
+function checkSources(ancestors, allowRevoked) {
+  const names = (test) => ancestors.filter(test).map((one) => one.name).join(', ')
+  const [revoked, pending] = [names((one) => one.state?.revocation.some(Boolean)), names((one) => one.isRevoked)]
+  if (revoked) return ['refuted', `REVOKED: ${revoked}`, !allowRevoked]
+  if (pending) return ['open', `revoked, but not on the ledger yet: ${pending}`, !allowRevoked]
+  if (ancestors.some((one) => !one.record)) return ['open', 'some sources could not be checked', true]
+  return ancestors.length ? ['proven', `${ancestors.length} checked`, true] : null
+}
+
+/** Whether there is a newer version that can be used. See polyshare.verify.versions. */
+function checkNewest(document, trust, state) {
+  const successor = (address) => state.read(address, SUCCESSOR).slice(12)
+  let [at, skipped] = [successor(bytes(document.address, 20)), 0]
+  while (at.some(Boolean)) {
+    let usable
+    try {
+      usable = skipped < MAX_VERSIONS ? isUsable(state.asset(at), trust, state) : null
+      if (usable === false) {
+        at = successor(at)
+        skipped += 1
+        continue
+      }
+    } catch {
+      usable = document.kind === 'dataset' // the proof ends here; a dataset gets its record only when it is complete
+    }
+    if (usable) return ['refuted', `there is a newer version, 0x${hex(at)}`]
+    return ['open', `the proof doesn't show whether the newer version 0x${hex(at)} is usable`]
+  }
+  return document.version === null ? null : ['proven', `no newer version${skipped ? `, except ${skipped} failed, unfinished or revoked` : ''}`]
+}
+
+/** Null if the proof doesn't show the outcome of its training. */
+function isUsable({ code, result, revocation }, trust, state) {
+  if (revocation.some(Boolean)) return false
+  if (!result.some(Boolean)) return recordOf(code, trust).kind !== 'model'
+  const values = state.preimage(result)
+  return values ? !equal(values.slice(32, 64), word(FAILED)) : null
 }
 
 /** Who repeated the training with the same result, and who with another. See polyshare.verify.attestations. */
@@ -456,39 +563,61 @@ function few(names) {
   return listed.length ? `${listed.length} (${listed.slice(0, 3).join(', ')}${listed.length > 3 ? ', …' : ''})` : 'nobody'
 }
 
-function checkLineage(document, record, trust, state) {
-  const shown = new Map(document.lineage.map((relative) => [relative.address.toLowerCase(), relative]))
-  const inputs = document.request ? Object.values(document.request.request.inputs ?? {}) : null
-  const direct = new Set(record.parents.map(hex))
-  const ahead = [...record.parents]
-  const seen = new Set(direct)
-  const names = []
-  const own = shown.get(document.address.toLowerCase())
-  const isOwn = !own || String(own.parents) === String(ahead.map((address) => `0x${hex(address)}`))
-  demand(isOwn, 'the document and the record have different inputs')
+/** All ancestors, nearest first. If there are too many, the last one is not read. See polyshare.verify.lineage. */
+function ancestorsOf(document, own, trust, proven) {
+  const relatives = new Map(document.lineage.map((relative) => [relative.address.toLowerCase(), relative]))
+  const found = new Map()
+  const ahead = [...own.parents]
   for (const address of ahead) {
-    if (seen.size > MOST_ANCESTORS) throw new Open(`only the first ${MOST_ANCESTORS} ancestors were checked`)
     const at = `0x${hex(address)}`
-    const found = state.asset(address)
-    if (!found.code.length) throw new Open(`${at} is not on the ledger yet`)
-    const ancestor = recordOf(found.code, trust)
-    demand(equal(addressOf(ancestor, trust), address), `${at}: its contract holds a different record`)
-    const relative = shown.get(at)
-    const isShown = relative && !relative.withheld && relative.record !== null
-    const isSame = !isShown || (relative.record === hex(ancestor.data) && (relative.id ?? '').replaceAll('-', '') === hex(ancestor.id))
-    demand(isSame, `${at}: the document and the ledger have different records`)
-    const used = direct.has(hex(address)) && inputs ? contentOfAncestor(isShown ? relative : null, found, ancestor) : null
-    demand(!used || inputs.includes(hex(used)), `${at}: the job used different content`)
-    const fields = (isShown ? relative.named ?? [] : []).filter((field) => isField(field, ancestor.metadataRoot))
-    const named = Object.fromEntries(fields.map((field) => [field.name, field.value]))
-    const name = fields.length === 3 ? `${named.organisation}/${named.name}@${named.version}` : at
-    names.push(`${ancestor.kind} ${name}${found.revocation.some(Boolean) ? '; it is REVOKED' : ''}`)
-    for (const parent of ancestor.parents.filter((one) => !seen.has(hex(one)))) {
-      seen.add(hex(parent))
-      ahead.push(parent)
+    if (found.has(at) || found.size > MOST_ANCESTORS) continue
+    const state = found.size < MOST_ANCESTORS ? proven.asset(address) : null
+    const record = state?.code.length ? recordOf(state.code, trust) : null
+    demand(!record || equal(addressOf(record, trust), address), `${at}: its contract holds a different record`)
+    const relative = relatives.get(at)
+    const shown = relative?.record && !relative.withheld ? relative : null
+    const name = record ? `${record.kind.replace('_', ' ')} ${shown ? nameOf(shown, record) : at}` : at
+    const isRevoked = state?.revocation.some(Boolean) || relative?.revoked
+    found.set(at, { at, state, record, shown, name, link: shown ? name : `${name} (you can't read it)`, isRevoked, isUsed: false })
+    ahead.push(...(record?.parents ?? []))
+  }
+  const children = new Set([own])
+  for (const child of children) {
+    if (!JOBS.includes(child?.kind)) continue // the parents of an imported model are only its registrant's word
+    for (const parent of child.parents.map((address) => found.get(`0x${hex(address)}`)).filter(Boolean)) {
+      parent.isUsed = true
+      children.add(parent.record)
     }
   }
-  return names.join('; ') || 'it was not made from other assets'
+  return [...found.values()]
+}
+
+/** Its name if that is in its record's metadata, else its id. */
+function nameOf(relative, record) {
+  const fields = (relative.named ?? []).filter((field) => isField(field, record.metadataRoot))
+  const { organisation, name, version } = Object.fromEntries(fields.map((field) => [field.name, field.value]))
+  if (organisation && name && version) return `${organisation}/${name}@${version}`
+  return hex(record.id).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+}
+
+/** Returns the names of the ancestors that a chain of jobs leads to. */
+function checkLineage(document, own, ancestors) {
+  const inputs = document.request ? Object.values(document.request.request.inputs ?? {}) : null
+  const parents = own.parents.map((address) => `0x${hex(address)}`)
+  const entries = document.lineage.filter(({ address }) => address.toLowerCase() === document.address.toLowerCase())
+  demand(entries.every((one) => String(one.parents) === String(parents)), 'the document and the record have different inputs')
+  const names = []
+  for (const { at, state, record, shown, name, link, isUsed } of ancestors) {
+    if (!state) throw new Open(`only the first ${MOST_ANCESTORS} ancestors were checked`)
+    if (!record) throw new Open(`${at} is not on the ledger yet`)
+    const isSame = !shown || (shown.record === hex(record.data) && (shown.id ?? '').replaceAll('-', '') === hex(record.id))
+    demand(isSame, `${name}: the document and the ledger have different records`)
+    const isInput = inputs && parents.includes(at)
+    const content = isInput && contentOfAncestor(shown, state, record)
+    demand(!content || inputs.includes(hex(content)), `${name}: the job used different content`)
+    if (isUsed) names.push(isInput && !content ? `${link}; can't check that the job used its content` : link)
+  }
+  return names.join('; ')
 }
 
 function recordOf(code, trust) {

@@ -1,0 +1,73 @@
+"""Whether an asset has a newer version that can be used: one that is complete and not revoked.
+
+The result slot of a training has only a digest. A proof shows the outcome if the hashed values are among its nodes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from polyshare.api import AssetDocument, LedgerProof, RelativeResult
+from polyshare.domain.assets import Kind
+from polyshare.errors import Invalid, Mismatch
+from polyshare.ledger.headers import Header
+from polyshare.ledger.record import FAILED, SCHEMA, SUCCESSOR, record_of
+from polyshare.ports import TrustRoot
+from polyshare.verify.proof import ProvenState
+from polyshare.verify.report import Check, Outcome
+
+_MAX_VERSIONS = 100
+
+
+def check_newest(document: AssetDocument, state: ProvenState, pinned: TrustRoot) -> Check:
+    """Raises Mismatch or Invalid if the proof lacks the asset's own link to its next version."""
+    at, skipped = _successor(state, bytes.fromhex(document.address[2:])), 0
+    while any(at):
+        try:
+            usable = _is_usable(state, at, pinned) if skipped < _MAX_VERSIONS else None
+            if usable is False:
+                at, skipped = _successor(state, at), skipped + 1
+                continue
+        except (Invalid, Mismatch):  # the proof ends here; a dataset gets its record only when it is complete
+            usable = True if document.kind == Kind.DATASET.label else None
+        if usable:
+            return Check("newest", Outcome.REFUTED, f"there is a newer version, 0x{at.hex()}", needed=False)
+        detail = f"the proof doesn't show whether the newer version 0x{at.hex()} is usable"
+        return Check("newest", Outcome.OPEN, detail, needed=False)
+    detail = "no newer version" + (f", except {skipped} failed, unfinished or revoked" if skipped else "")
+    return Check("newest", Outcome.PROVEN, detail, needed=False)
+
+
+def outcome_nodes(
+    proof: LedgerProof, address: bytes, result_of: Callable[[str], RelativeResult | None]
+) -> Iterator[bytes]:
+    """The nodes that show the outcomes of later trainings, up to the first success. Raises Invalid, Mismatch."""
+    state = ProvenState(proof, Header(proof.block.header))
+    for _ in range(_MAX_VERSIONS):
+        if not any(address := _successor(state, address)):
+            return
+        version = state.asset(address)
+        if any(version.result) and not any(version.revocation) and (result := result_of("0x" + address.hex())):
+            hashes = result.commitment + result.metadata_root + result.provenance
+            try:
+                node = bytes.fromhex(f"{SCHEMA:064x}{result.outcome:064x}{hashes}"[:320])
+            except ValueError as error:
+                raise Invalid(f"the result of 0x{address.hex()} is malformed") from error
+            yield node
+            if result.outcome != FAILED:
+                return
+
+
+def _successor(state: ProvenState, address: bytes) -> bytes:
+    return state.word(address, SUCCESSOR)[12:]
+
+
+def _is_usable(state: ProvenState, address: bytes, pinned: TrustRoot) -> bool | None:
+    """None if the proof doesn't show the outcome of its training."""
+    version = state.asset(address)
+    if any(version.revocation):
+        return False
+    if not any(version.result):
+        return record_of(version.code)[0] != pinned.definitions.get(Kind.MODEL)
+    values = state.preimage(version.result)
+    return None if values is None else int.from_bytes(values[32:64], "big") != FAILED

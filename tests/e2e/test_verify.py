@@ -1,0 +1,48 @@
+"""Verification against a real ledger, after a failed training and after revocations."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.support.machine import Machine
+from tests.support.paths import ROOT
+
+pytestmark = pytest.mark.slow
+
+
+def test_failed_version_is_not_newer_and_revoked_source_is_reported(stack: Machine, tmp_path: Path) -> None:
+    def wait_for(name: str, outcome: str) -> None:
+        end = time.monotonic() + 30
+        with stack.client() as client:
+            while (name, outcome) not in [(one.name, one.outcome) for one in client.verify(tmp_path).claims]:
+                assert time.monotonic() < end
+                time.sleep(0.2)
+
+    stack.polyshare("dataset", "add", str(ROOT / "examples/digit.csv"), "--name", "poisoned")
+    code = stack.home / "tainted-code"
+    code.mkdir()
+    train = ("model", "add", "--dataset", "local/poisoned", "--image", "uv:sklearn", "--name", "tainted", "--follow")
+    own = ("--source", str(code), "--program", "train.py", "--no-translate")
+    good = "import os; open(os.environ['SM_MODEL_DIR'] + '/weights', 'w').write('tainted')"
+    for program, expect in ((good, 0), ("raise SystemExit(1)", 1)):
+        (code / "train.py").write_text(program)
+        stack.polyshare(*train, *own, expect=expect)
+    stack.polyshare("fetch", "local/tainted", "-o", str(tmp_path))
+    assert "no newer version, except 1 failed" in stack.polyshare("verify", str(tmp_path), "--offline").stdout
+    (code / "train.py").write_text(good)
+    stack.polyshare(*train, *own)
+    wait_for("newest", "refuted")
+
+    with stack.client() as client:
+        client.revoke("local/poisoned@1", "poisoned")
+        assert client.verify(tmp_path).exit_code, "also before the ledger has the revocation"
+        wait_for("sources not revoked", "refuted")
+        with client.open("local/tainted@1", "weights") as file:
+            assert file.read() == b"tainted"
+    assert stack.polyshare("verify", str(tmp_path), expect=1).stdout.startswith("SOURCE REVOKED\n")
+    stack.polyshare("verify", str(tmp_path), "--allow-revoked")
+    fetched = stack.polyshare("fetch", "local/tainted@1", "-o", str(tmp_path))
+    assert "REVOKED sources: dataset local/poisoned@1" in fetched.stderr
