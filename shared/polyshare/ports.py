@@ -142,6 +142,10 @@ class Inbox(Protocol):
 
     def put(self, key: str, data: bytes) -> None: ...
 
+    def delete(self, keys: Iterable[str]) -> None:
+        """Delete objects. Missing ones are ignored."""
+        ...
+
     def sign_get(self, key: str, *, seconds: int, if_match: str | None = None) -> Signed: ...
 
 

@@ -28,13 +28,13 @@ from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import assets, inbox_drops, stages
 from polyshare.context import Ports
 from polyshare.domain import decoding
-from polyshare.domain.assets import Action, Kind, State, Visibility, check_name
+from polyshare.domain.assets import Action, Caller, Kind, Role, State, Visibility, check_name
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.listing import Dropped, write
 from polyshare.domain.manifest import LIST, Together, check_path
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, TooLarge, Unavailable
-from polyshare.operations.access import check_kind_of_name
 from polyshare.operations.declare import check_metadata
+from polyshare.operations.names import admit_version
 from polyshare.operations.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
 from polyshare.operations.uploads import prefix as blobs_of
 from polyshare.ports import Bucket, Inbox, Listed
@@ -50,7 +50,7 @@ class Drop(Request):
     """The body of dataset.json."""
 
     metadata: dict[str, Any] = {}
-    visibility: Visibility = Visibility.ORGANISATION
+    visibility: Visibility | None = None
 
 
 class _Objects:
@@ -133,15 +133,49 @@ def report(ports: Ports, asset: str) -> None:
 
 def is_replaced(connection: sa.Connection, asset: str) -> bool:
     """Whether a later upload of the same inbox folder was registered first."""
-    mine, later, other = inbox_drops.alias(), inbox_drops.alias(), assets.alias()
-    found = (
-        sa.select(other.c.id)
-        .join(later, later.c.asset == other.c.id)
-        .join(mine, mine.c.prefix == later.c.prefix)
-        .join(assets, assets.c.id == mine.c.asset)
-        .where(mine.c.asset == asset, other.c.created > assets.c.created, other.c.version.is_not(None))
+    return connection.scalar(_later_drops(asset).where(assets.c.version.is_not(None))) is not None
+
+
+def copy_of(ports: Ports, asset: str) -> list[str]:
+    """The keys in the inbox that an asset was ingested from, unless a later version has them too."""
+    with ports.catalogue.reading() as connection:
+        mine = connection.execute(sa.select(inbox_drops).where(inbox_drops.c.asset == asset)).all()
+        alive = assets.c.erased.is_(None), assets.c.state != State.FAILED
+        if not mine or connection.scalar(_later_drops(asset).where(*alive)):
+            return []
+    folder, until = mine[0].prefix, max(float(drop.etag.rpartition("@")[2]) for drop in mine)
+    for marker, objects in _folders(ports.inbox(), folder):
+        if marker and objects.identity(marker)["listing"] in (drop.listing for drop in mine):  # uploaded once more
+            until = max(until, marker.modified)
+    is_old = {item.key: item.modified <= until for item in ports.inbox().list(folder)}
+    if is_old.get(folder + MARKER, True) and folder + STATUS in is_old:
+        is_old[folder + STATUS] = True
+    return [key for key in is_old if is_old[key]]
+
+
+def is_ingested_again(connection: sa.Connection, asset: str) -> bool:
+    """Whether the ingest of a later version reads an asset's inbox folder now."""
+    return connection.scalar(_later_drops(asset).where(assets.c.state == State.UPLOADING)) is not None
+
+
+def forget_refusals(connection: sa.Connection, asset: str) -> None:
+    """Delete the reasons of refused drops in an asset's inbox folder: they quote file names."""
+    folder = connection.scalar(sa.select(inbox_drops.c.prefix).where(inbox_drops.c.asset == asset).limit(1))
+    refused = inbox_drops.c.prefix == folder, inbox_drops.c.asset.in_(("", asset))
+    connection.execute(inbox_drops.update().where(*refused).values(problem=""))
+
+
+def _later_drops(asset: str) -> sa.Select[tuple[str]]:
+    """A later asset from the same inbox folder."""
+    mine, first = inbox_drops.alias(), assets.alias()
+    return (
+        sa.select(assets.c.id)
+        .join(inbox_drops, inbox_drops.c.asset == assets.c.id)
+        .join(mine, mine.c.prefix == inbox_drops.c.prefix)
+        .join(first, first.c.id == mine.c.asset)
+        .where(first.c.id == asset, assets.c.created > first.c.created)
+        .limit(1)
     )
-    return connection.execute(found.limit(1)).first() is not None
 
 
 def _begin(ports: Ports, marker: Listed, objects: _Objects) -> int:
@@ -167,7 +201,7 @@ def _begin(ports: Ports, marker: Listed, objects: _Objects) -> int:
         together.check(item.path for item in objects)
         if reserved is None:
             with ports.catalogue.reading() as connection:
-                check_kind_of_name(connection, organisation, name, Kind.DATASET)
+                _admit(connection, organisation, name, drop, now)
         _check_announced(announced, objects)
     except (Misconfigured, NotFound, Unavailable):  # the marker can't be read now: this says nothing about the dataset
         raise
@@ -187,9 +221,10 @@ def _begin(ports: Ports, marker: Listed, objects: _Objects) -> int:
         lock(connection, f"drop {folder}")
         known = _is_known(connection, marker, objects)
         if not known:
+            visibility = drop.visibility or Visibility.ORGANISATION
             if reserved is None:
                 lock(connection, f"name {organisation}/{name}")
-                check_kind_of_name(connection, organisation, name, Kind.DATASET)
+                visibility = _admit(connection, organisation, name, drop, now)
             asset = ports.new_id() if reserved is None else redeem(connection, reserved.id)
             connection.execute(
                 assets.insert().values(
@@ -198,7 +233,7 @@ def _begin(ports: Ports, marker: Listed, objects: _Objects) -> int:
                     organisation=organisation,
                     owner=f"inbox:{organisation}" if reserved is None else reserved.owner,
                     name=name if reserved is None else None,
-                    visibility=drop.visibility,
+                    visibility=visibility,
                     state=State.UPLOADING,
                     created=now,
                     fields={**drop.metadata, **({} if reserved is None else reserved.fields)},
@@ -213,6 +248,18 @@ def _begin(ports: Ports, marker: Listed, objects: _Objects) -> int:
         return 0
     _write_status(ports, folder, {"id": asset, "state": "ingesting"})
     return 1
+
+
+def _admit(connection: sa.Connection, organisation: str, name: str, drop: Drop, now: float) -> Visibility:
+    """The visibility of a drop. Its key is shared, so it has no user who could read a private dataset."""
+    caller = Caller(f"inbox:{organisation}", {organisation: Role.PUBLISHER})
+    visibility = admit_version(connection, caller, organisation, name, Kind.DATASET, drop.visibility, now)
+    if visibility == Visibility.PRIVATE:
+        raise Invalid(
+            f"the last version of {organisation}/{name} is private, and datasets from the inbox can't be:"
+            f" set visibility in {MARKER}, or use polyshare dataset add"
+        )
+    return visibility
 
 
 def _save(ports: Ports, key: str, objects: _Objects, digest: str) -> JobInbox:

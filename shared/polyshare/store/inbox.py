@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from datetime import timedelta
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -37,6 +37,9 @@ class StoreInbox:
 
     def put(self, key: str, data: bytes) -> None:
         self._store.put(Bucket.INBOX, key, data)
+
+    def delete(self, keys: Iterable[str]) -> None:
+        self._store.delete(Bucket.INBOX, keys)
 
     def sign_get(self, key: str, *, seconds: int, if_match: str | None = None) -> Signed:
         return self._store.sign_get(Bucket.INBOX, key, seconds=seconds, if_match=if_match)
@@ -113,6 +116,11 @@ class CloudInbox:
     def put(self, key: str, data: bytes) -> None:
         with self._translated(key):
             self._obstore.put(self._store, key, data)
+
+    def delete(self, keys: Iterable[str]) -> None:
+        for key in keys:
+            with suppress(NotFound), self._translated(key):
+                self._obstore.delete(self._store, key)
 
     def sign_get(self, key: str, *, seconds: int, if_match: str | None = None) -> Signed:
         """Raises Invalid for a key that obstore can't sign for Azure."""
