@@ -83,12 +83,12 @@ def up(data: str | None, port: int | None, address: Address | None, detach: bool
 @_data
 @_json
 def down(data: str | None, as_json: bool) -> None:
-    """Stop the registry that runs in the background."""
+    """Stop the registry that runs in the background, and remove erased data from the disk."""
     from polyshare.stack.layout import Layout
     from polyshare.stack.up import down as end
 
     layout = Layout.find(data)
-    ended = end(layout)
+    ended = end(layout, _ignore if as_json else _log)
     if as_json:
         echo_json({"ended": ended, "data": str(layout.data)})
     else:

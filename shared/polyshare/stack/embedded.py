@@ -49,6 +49,8 @@ _CHOICES = (  # settings of the environment
     "sts_endpoint",
     "hosts",
     "sweep_seconds",
+    "hung_seconds",
+    "url_seconds",
     "job_seconds",
     "job_limits",
     "job_maxima",
@@ -179,7 +181,7 @@ class Stack:
         return {
             "s3_endpoint": weed.endpoint(self.ports),
             "s3_region": weed.REGION,
-            "s3_folder": str(self.layout.store / "volumes"),
+            "s3_folder": str(self.layout.volumes),
             "s3_access_key_file": str(self.keyring.path("s3_access_key")),
             "s3_secret_key_file": str(self.keyring.path("s3_secret_key")),
             **{f"bucket_{name}": bucket for name, bucket in weed.BUCKETS.items()},

@@ -47,6 +47,10 @@ class Layout:
         return self.data / "store"
 
     @property
+    def volumes(self) -> Path:
+        return self.store / "volumes"
+
+    @property
     def runner(self) -> Path:
         return self.data / "runner"
 
@@ -87,7 +91,7 @@ class Layout:
         return self.data / "profile.json"
 
     def make(self) -> None:
-        for folder in (self.data, self.log, self.secrets, self.store / "volumes", self.store / "conf", self.runner):
+        for folder in (self.data, self.log, self.secrets, self.volumes, self.store / "conf", self.runner):
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         self.data.chmod(0o700)
 

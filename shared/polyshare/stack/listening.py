@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import socket
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from polyshare.errors import Unavailable
 from polyshare.stack.layout import Layout, read_json, write_json
@@ -67,9 +67,13 @@ def inner_ports(layout: Layout, names: Iterable[str]) -> dict[str, int]:
     known = read_json(layout.ports) or {}
     chosen: dict[str, int] = {}
     for name in names:
-        port = known.get(name, 0)
-        while not port or port in chosen.values() or not is_free(port):
-            port = random.randint(_LOW, _HIGH)  # noqa: S311 - no secret
-        chosen[name] = port
+        chosen[name] = unused_port(chosen.values(), known.get(name, 0))
     write_json(layout.ports, {**known, **chosen})
     return chosen
+
+
+def unused_port(taken: Collection[int], port: int = 0) -> int:
+    """A free port that is not in `taken`; `port` if possible."""
+    while not port or port in taken or not is_free(port):
+        port = random.randint(_LOW, _HIGH)  # noqa: S311 - no secret
+    return port

@@ -14,7 +14,7 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -110,6 +110,17 @@ class Supervisor:
             self._say(f"{name} did not stop in time: killing it")
         _kill_group(child.process)
 
+    @contextlib.contextmanager
+    def paused(self, name: str) -> Iterator[None]:
+        """Stop a child, and start it again after the block. After an error, the next tick starts it."""
+        child = self._children[name]
+        try:
+            self.stop(name)
+            yield
+        finally:
+            child.again, self._children[name] = 0.0, child
+        self.start(child.service)
+
     def pids(self) -> dict[str, int]:
         return {name: child.process.pid for name, child in self._children.items()}
 
@@ -174,14 +185,14 @@ class Supervisor:
 
 
 def start_child(
-    command: Sequence[str], environ: Mapping[str, str], *, folder: Path, output: int
+    command: Sequence[str], environ: Mapping[str, str], *, folder: Path, output: int, stdin: int = subprocess.DEVNULL
 ) -> subprocess.Popen[bytes]:
     """Start a command that is killed when this thread ends. Only the owner can read the files it creates."""
     return subprocess.Popen(
         command,
         cwd=folder,
         env=dict(environ),
-        stdin=subprocess.DEVNULL,
+        stdin=stdin,
         stdout=output,
         stderr=subprocess.STDOUT,
         start_new_session=True,

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import signal
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from types import FrameType
 
@@ -17,13 +18,15 @@ from polyshare.errors import PolyshareError, Unavailable
 from polyshare.stack import listening
 from polyshare.stack.caddy import Address
 from polyshare.stack.embedded import Stack, hold, holder, wait_until_free
-from polyshare.stack.formats import check_format
+from polyshare.stack.formats import FORMAT, check_format, format_of
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.profile import make_profile, save_as_current
 
 _TICK = 0.1  # seconds
 _START_SECONDS = 180.0
 _END_SECONDS = 90.0
+_LOOK_SECONDS, _RETRY_SECONDS = 10.0, 600.0  # until the next check for erasures: after a success, and a failure
+_PURGE_SECONDS = 6 * 3600.0
 _ENDING = signal.SIGINT, signal.SIGTERM, signal.SIGHUP  # the last one when a terminal is closed
 
 
@@ -56,14 +59,14 @@ def up(
             stack.start()
             listening.remember_functions_port(layout, stack.functions_port)
             ready(_announce(layout, stack))
-            while True:
-                stack.supervisor.tick()
-                time.sleep(_TICK)
+            _supervise(stack)
         except _Ended:
             pass
         finally:
             _ignore_signals()
             stack.stop()
+        if _is_usable(layout):
+            _purge_stopped(layout, say)
 
 
 def up_detached(layout: Layout, port: int | None, address: Address | None = None) -> Running:
@@ -98,15 +101,72 @@ def up_detached(layout: Layout, port: int | None, address: Address | None = None
     raise Unavailable(f"the stack was not ready after {_START_SECONDS:.0f} s: see {layout.log}")
 
 
-def down(layout: Layout) -> bool:
-    """Stop the stack of a data folder; False if none is running. Raises Unavailable if it does not stop."""
+def down(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool:
+    """Stop the stack of a data folder, and remove erased data from the disk; False if no stack is running.
+
+    Raises Unavailable if either fails.
+    """
     pid = holder(layout)
-    if pid is None:
+    if pid is not None:
+        os.kill(pid, signal.SIGTERM)
+        if not wait_until_free(layout, _END_SECONDS) and not _wait_for_purge(layout, say):
+            raise Unavailable(
+                f"the stack (process {pid}) does not stop: see {layout.log}, then kill it with kill -9 {pid}"
+            )
+    if _is_usable(layout):
+        with hold(layout):  # the stack may have crashed, or its purge may have failed
+            _purge_stopped(layout, say)
+    return pid is not None
+
+
+def _supervise(stack: Stack) -> None:
+    from polyshare.stack.purge import Purge
+
+    due = time.monotonic() + _LOOK_SECONDS
+    purge = None
+    with ExitStack() as opened:
+        while True:
+            stack.supervisor.tick()
+            time.sleep(_TICK)
+            if time.monotonic() >= due:
+                try:
+                    purge = purge or opened.enter_context(closing(Purge(stack.layout, stack.say)))
+                    purge.while_running(stack.supervisor, stack.ports)
+                    due = time.monotonic() + _LOOK_SECONDS
+                except Exception:  # the registry must keep running
+                    logging.getLogger(__name__).exception("could not complete erasures")
+                    due = time.monotonic() + _RETRY_SECONDS
+
+
+def _purge_stopped(layout: Layout, say: Callable[[str], None]) -> None:
+    from sqlalchemy.exc import DBAPIError
+
+    from polyshare.stack.purge import Purge
+
+    with ExitStack() as opened:
+        try:
+            purge = opened.enter_context(closing(Purge(layout, say)))
+            has_work = purge.has_work()
+        except (PolyshareError, DBAPIError):  # `down` comes before the repair of a database
+            say("can't read the database, so erased data may remain on the disk: see polyshare doctor")
+            return
+        if has_work:
+            purge.while_stopped()
+
+
+def _wait_for_purge(layout: Layout, say: Callable[[str], None]) -> bool:
+    if (read_json(layout.stack) or {}).get("running", True):
         return False
-    os.kill(pid, signal.SIGTERM)
-    if not wait_until_free(layout, _END_SECONDS):
-        raise Unavailable(f"the stack (process {pid}) does not stop: see {layout.log}, then kill it with kill -9 {pid}")
-    return True
+    say("removing erased data from the disk")
+    return wait_until_free(layout, _PURGE_SECONDS)
+
+
+def _is_usable(layout: Layout) -> bool:
+    """Whether the folder has a database of this release. The settings of a copied folder still name the original."""
+    settings = read_json(layout.settings) or {}
+    is_here = "data" in settings and os.path.realpath(settings["data"]) == os.path.realpath(layout.data)
+    has_database = layout.database.exists() or "database" in settings.get("own", ())
+    return is_here and has_database and format_of(layout) == FORMAT
 
 
 def _announce(layout: Layout, stack: Stack) -> Running:

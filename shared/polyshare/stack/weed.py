@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.errors import Misconfigured
-from polyshare.settings import write_private
+from polyshare.settings import sync, write_private
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.listening import HOST
@@ -33,20 +33,25 @@ BUCKETS = {"blobs": "polyshare-blobs", "journal": "polyshare-journal", "inbox": 
 INBOX_ROLE = "arn:aws:iam::000000000000:role/inbox"
 _PARTS = ("master", "volume", "filer", "s3", "admin")
 PORTS = tuple(name for part in _PARTS for name in (f"weed_{part}", f"weed_{part}_grpc"))
+_INDEX = "filerldb2"  # the folder of the filer's LevelDB
 _MEMORY = "400MiB"  # soft memory limit of the Go runtime
 
 
 def service(layout: Layout, keyring: Keyring, ports: Mapping[str, int], functions_url: str) -> Service:
     """The SeaweedFS service. Writes its configuration files."""
     configure(layout, keyring, functions_url)
-    conf = layout.store / "conf"
-    environ = {"HOME": str(conf), "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "GOMEMLIMIT": _MEMORY}
+    return configured_service(layout, ports)
+
+
+def configured_service(layout: Layout, ports: Mapping[str, int]) -> Service:
+    """The SeaweedFS service with its existing configuration files."""
     read: dict[str, int] = {}
 
     def start(spawn: Spawn) -> subprocess.Popen[bytes]:
         remove_sockets(ports)
+        _recover_index(layout)
         read["at"] = identities_path(layout).stat().st_mtime_ns
-        return spawn(command(layout, ports), environ)
+        return spawn(command(layout, ports), environ(layout))
 
     def look(process: subprocess.Popen[bytes]) -> None:
         changed = identities_path(layout).stat().st_mtime_ns
@@ -58,10 +63,37 @@ def service(layout: Layout, keyring: Keyring, ports: Mapping[str, int], function
         "store",
         start,
         ready=lambda: _healthy(ports["weed_s3"]),
-        folder=conf,
+        folder=layout.store / "conf",
         stop_seconds=20,
         look=look,
     )
+
+
+def environ(layout: Layout) -> dict[str, str]:
+    return {"HOME": str(layout.store / "conf"), "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "GOMEMLIMIT": _MEMORY}
+
+
+def index_draft(layout: Layout) -> Path:
+    return layout.volumes / f"{_INDEX}.new"
+
+
+def replace_index(layout: Layout) -> None:
+    """Replace the index of a stopped store by its complete draft."""
+    draft = index_draft(layout)
+    for path in (*draft.rglob("*"), draft, layout.volumes):
+        sync(path)
+    (layout.volumes / _INDEX).rename(draft.with_suffix(".old"))
+    _recover_index(layout)
+
+
+def _recover_index(layout: Layout) -> None:
+    """Finish `replace_index`, or discard an unfinished draft."""
+    index, draft = layout.volumes / _INDEX, index_draft(layout)
+    if draft.exists() and not index.exists():
+        draft.rename(index)
+        sync(layout.volumes)
+    for folder in filter(Path.exists, (draft, draft.with_suffix(".old"))):
+        shutil.rmtree(folder)
 
 
 def endpoint(ports: Mapping[str, int]) -> str:
@@ -83,7 +115,7 @@ def command(layout: Layout, ports: Mapping[str, int]) -> list[str]:
         find_weed(),
         "-logtostderr=true",
         "mini",
-        f"-dir={layout.store / 'volumes'}",
+        f"-dir={layout.volumes}",
         f"-ip={HOST}",
         f"-ip.bind={HOST}",
         *listening,

@@ -136,6 +136,19 @@ class S3Store:
                     )
                 raise Unavailable(f"the store could not delete {error['Key']}: {error['Code']}; polyshare will retry")
 
+    def delete_empty_folders(self, bucket: Bucket, folder: str) -> None:
+        """Delete a folder and those below it, unless they have objects. SeaweedFS keeps their names for a while."""
+        name = self._buckets[bucket]
+        request = {"Bucket": name, "Prefix": folder, "Delimiter": "/"}
+        while True:
+            page = self._call("list_objects_v2", **request)
+            for below in page.get("CommonPrefixes", ()):
+                self.delete_empty_folders(bucket, below["Prefix"])
+            if not page["IsTruncated"]:
+                break
+            request["ContinuationToken"] = page["NextContinuationToken"]
+        self._call("delete_object", Bucket=name, Key=folder)
+
     def _versions(self, name: str, key: str, *, older: bool) -> Iterator[dict[str, str]]:
         request: dict[str, Any] = {"Bucket": name, "Prefix": key}
         while True:

@@ -1,0 +1,133 @@
+"""Removes deleted objects from SeaweedFS's files, with its own tools.
+
+A deleted object stays in three places: its bytes in a volume, its name in the filer's LevelDB, and its name in the
+filer's change log, which is stored in volumes too. After a crash, volumes also have chunks that no object refers to.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import struct
+import tempfile
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from polyshare.errors import Unavailable
+from polyshare.settings import sync, write_private
+from polyshare.stack import listening, weed
+from polyshare.stack.layout import Layout
+from polyshare.stack.processes import Supervisor, start_child
+
+_SECONDS = 1800.0  # for one command
+_LOADING_SECONDS = 60.0  # until a new master knows all volumes
+_FAILED = re.compile(r"^(error:|unknown command|WARNING|skip purging|purge error|flag provided).*", re.MULTILINE)
+_FOLLOWS = re.compile(r"\nI\d{4} \S+ filer_meta_backup\.go:\d+ streaming from .*\n(?!\+ )")
+_VOLUME_HEADER, _CHUNK_FRAME = 8, 28  # bytes, in version 3 of the volume format
+_TAIL = 1024 * 1024  # bytes of output to read
+_CHANGE_LOG = "/topics/.system/log"
+
+
+@dataclass(frozen=True, slots=True)
+class Compaction:
+    """The compaction of a running store. It can be interrupted at any point, and repeated."""
+
+    layout: Layout
+    ports: Mapping[str, int]
+    supervisor: Supervisor
+
+    def run(self) -> None:
+        """Clients can't reach the store while its index is copied. Raises Unavailable."""
+        with self.supervisor.paused("store"):
+            self._rewrite_index()
+            dirty = self._dirty_volumes()
+        for volume, revision in dirty.items():
+            self._shell(f"volume.vacuum -garbageThreshold=0 -volumeId={_number(volume)}")
+            if volume.exists() and _revision(volume) == revision:  # the command reports no failures
+                raise Unavailable(f"the store did not compact {volume}: it needs free space for a copy of this file")
+        sync(self.layout.volumes)
+
+    def _rewrite_index(self) -> None:
+        """Delete the change log and unused chunks, and replace the index by a copy of its live entries.
+
+        S3 has another port meanwhile: a write would be lost, or its chunks would look unused.
+        """
+        hidden = {**self.ports, "weed_s3": listening.unused_port(self.ports.values())}
+        alone = Supervisor(self.layout.log)  # it has no ticks, so it restarts nothing
+        try:
+            alone.start(replace(weed.configured_service(self.layout, hidden), stop_seconds=0))
+            self._shell(f"fs.rm -r {_CHANGE_LOG}")
+            numbers = ",".join(map(_number, self.layout.volumes.glob("*.dat")))
+            self._shell(f"volume.fsck -reallyDeleteFromVolume -cutoffTimeAgo=0s -volumeId={numbers}")
+            self._copy_index()
+        finally:
+            alone.stop("store")
+        weed.replace_index(self.layout)
+
+    def _copy_index(self) -> None:
+        """The tool copies all entries, then follows changes until it is killed."""
+        draft, config = weed.index_draft(self.layout), self.layout.store / "conf" / "index-copy.toml"
+        write_private(config, f"[leveldb2]\nenabled = true\ndir = {json.dumps(str(draft), ensure_ascii=False)}\n")
+        copy = "filer.meta.backup", self._address("filer"), f"-config={config}"
+        self._weed(*copy, until=_FOLLOWS.search)
+        # It prints keys, which can look like its messages. On a complete copy, a second run prints none.
+        if re.search(r"^\+ /", self._weed(*copy, until=_FOLLOWS.search), re.MULTILINE):
+            raise Unavailable("the copy of the store's index is incomplete: the next purge repeats it")
+
+    def _dirty_volumes(self) -> dict[Path, bytes]:
+        """The volumes that are larger than their live chunks, with their revisions."""
+        entry = struct.Struct(">Q5xi" if "8000GB" in self._weed("version") else ">Q4xi")  # key, offset, size
+        dirty = {}
+        for volume in self.layout.volumes.glob("*.dat"):
+            sizes = dict(entry.iter_unpack(volume.with_suffix(".idx").read_bytes()))
+            live = sum((size + _CHUNK_FRAME) // 8 * 8 + 8 for size in sizes.values() if size >= 0)
+            if volume.stat().st_size != _VOLUME_HEADER + live:
+                dirty[volume] = _revision(volume)
+        return dirty
+
+    def _shell(self, command: str) -> None:
+        deadline = time.monotonic() + _LOADING_SECONDS
+        shell = "shell", self._address("master"), self._address("filer")
+        while failed := _FAILED.search(self._weed(*shell, typed=f"lock\n{command}\nunlock\n")):
+            if "not found on master" not in failed[0] or time.monotonic() > deadline:
+                raise Unavailable(f"the store's {command.split()[0]} failed: {failed[0]}")
+            time.sleep(0.5)
+
+    def _address(self, part: str) -> str:
+        return f"-{part}={listening.HOST}:{self.ports[f'weed_{part}']}.{self.ports[f'weed_{part}_grpc']}"
+
+    def _weed(self, *arguments: str, typed: str = "", until: Callable[[str], object] | None = None) -> str:
+        """The output of a tool, when it has ended or `until` accepts it. Other services stay supervised."""
+        command, deadline = [weed.find_weed(), "-logtostderr=true", *arguments], time.monotonic() + _SECONDS
+        conf, environ = self.layout.store / "conf", weed.environ(self.layout)
+        with tempfile.TemporaryFile("a+b", 0) as output, tempfile.TemporaryFile("w+b", 0) as script:
+            script.write(typed.encode())
+            script.seek(0)
+            process = start_child(command, environ, folder=conf, output=output.fileno(), stdin=script.fileno())
+            try:
+                while True:
+                    code = process.poll()
+                    start = max(0, os.fstat(output.fileno()).st_size - _TAIL)
+                    text = os.pread(output.fileno(), _TAIL, start).decode(errors="replace")
+                    if until(text) if until else code == 0 or (code and _FAILED.search(text)):
+                        return text
+                    if code is not None or time.monotonic() > deadline:
+                        raise Unavailable(f"weed {arguments[0]} did not finish: {text[-300:].strip()}")
+                    self.supervisor.tick()
+                    time.sleep(0.05)
+            finally:
+                process.kill()
+                process.wait()
+
+
+def _number(volume: Path) -> str:
+    return volume.stem.rpartition("_")[2]
+
+
+def _revision(volume: Path) -> bytes:
+    """The header of a volume, which counts its compactions."""
+    with volume.open("rb") as file:
+        return file.read(_VOLUME_HEADER)

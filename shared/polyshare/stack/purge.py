@@ -1,0 +1,144 @@
+"""Completes erasures on the embedded stack: removes their deleted bytes from the files of the data folder."""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import replace
+
+import sqlalchemy as sa
+
+from polyshare.bootstrap import build, open_store
+from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.catalogue.tables import assets, inbox_drops, jobs, parents
+from polyshare.errors import Unavailable
+from polyshare.operations.erasure import (
+    ERASURE_COMPLETE,
+    PURGED,
+    add_stage,
+    finish_erasing,
+    has_stage,
+    settling_seconds,
+)
+from polyshare.operations.inbox import is_ingested_again
+from polyshare.ports import Bucket
+from polyshare.sandbox import scratch
+from polyshare.settings import Settings
+from polyshare.stack import listening, weed
+from polyshare.stack.compaction import Compaction
+from polyshare.stack.layout import Layout
+from polyshare.stack.processes import Supervisor
+
+_ERASED = sa.select(assets).where(assets.c.erased.is_not(None))
+_PENDING = _ERASED.where(assets.c.erase_again.is_not(None), ~has_stage(assets.c.id, PURGED))
+_PURGED = _ERASED.where(has_stage(assets.c.id, PURGED), ~has_stage(assets.c.id, ERASURE_COMPLETE))
+_KEPT = ("saved/*", "format-1", "catalogue.sqlite.before-*", ".catalogue.sqlite.new*")  # by upgrades and rebuilds
+
+
+class Purge:
+    """The erasures of a locked data folder. One purge covers all of them. Methods raise Unavailable."""
+
+    def __init__(self, layout: Layout, say: Callable[[str], None]) -> None:
+        self._layout, self._say = layout, say
+        self._ports = build(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)}))
+
+    def has_work(self) -> bool:
+        return bool(self._find(_PENDING) or self._find(_PURGED))
+
+    def while_running(self, supervisor: Supervisor, store_ports: Mapping[str, int]) -> None:
+        """Purge if an erasure has settled. Waiting for that limits how often the store pauses."""
+        pending, settled = self._find(_PENDING), self._ports.clock.now() - settling_seconds(self._ports)
+        if any((asset.erased or 0.0) <= settled for asset in pending):
+            self._purge(pending, supervisor, store_ports)
+        self._complete()
+
+    def while_stopped(self) -> None:
+        """Purge now, if anything was erased; the store is started for that."""
+        pending, work = self._find(_PENDING), self._layout.runner / "work"
+        if work.exists():
+            scratch.remove(work)
+        if pending:
+            supervisor, store_ports = Supervisor(self._layout.log), listening.inner_ports(self._layout, weed.PORTS)
+            try:
+                if self._ports.settings.s3_folder:
+                    self.close()
+                    self._ports = build(replace(self._ports.settings, s3_endpoint=weed.endpoint(store_ports)))
+                    supervisor.start(weed.configured_service(self._layout, store_ports))
+                self._purge(pending, supervisor, store_ports)
+            finally:
+                supervisor.stop("store")
+                weed.remove_sockets(store_ports)
+        self._complete()
+
+    def close(self) -> None:
+        self._ports.catalogue.close()
+
+    def _purge(self, pending: Sequence[Asset], supervisor: Supervisor, store_ports: Mapping[str, int]) -> None:
+        ports = self._ports
+        self._say("removing erased data from the disk")
+        for asset in pending:
+            finish_erasing(ports, asset.id)
+        try:
+            if ports.settings.s3_folder:
+                self._prune_inbox()
+                Compaction(self._layout, store_ports, supervisor).run()
+            if ports.catalogue.dialect == "sqlite":
+                _vacuum(str(sa.make_url(ports.settings.database).database))
+            _empty_logs(self._layout)
+        except (OSError, sqlite3.Error) as error:
+            raise Unavailable(f"can't remove erased data from {self._layout.data}: {error}") from error
+        with ports.catalogue.transaction() as connection:
+            for asset in pending:
+                copies = ", ".join(self._copies(connection, asset))
+                detail = f"waits for the removal of: {copies}" if copies else None
+                add_stage(connection, asset.id, PURGED, ports.clock.now(), detail)
+
+    def _prune_inbox(self) -> None:
+        dropped = sa.select(inbox_drops.c.prefix).where(
+            inbox_drops.c.asset.in_(_PENDING.with_only_columns(assets.c.id))
+        )
+        with self._ports.catalogue.reading() as connection:
+            folders = set(connection.scalars(dropped))
+        store = open_store(self._ports.settings)
+        for folder in folders:
+            store.delete_empty_folders(Bucket.INBOX, folder)
+
+    def _complete(self) -> None:
+        with self._ports.catalogue.reading() as connection:
+            done = [asset for asset in find_assets(connection, _PURGED) if not self._copies(connection, asset)]
+        for asset in done:
+            with self._ports.catalogue.transaction() as connection:
+                add_stage(connection, asset.id, ERASURE_COMPLETE, self._ports.clock.now())
+
+    def _copies(self, connection: sa.Connection, asset: Asset) -> list[str]:
+        """The places that can have an asset's data, and that a purge must not delete."""
+        data = self._layout.data
+        found = [path for kept in _KEPT for path in data.glob(kept) if path.stat().st_ctime >= asset.created]
+        children = sa.select(parents.c.asset).where(parents.c.parent == asset.id)
+        translations = sa.select(parents.c.asset).where(parents.c.parent.in_(children))
+        readers = sa.or_(jobs.c.asset == asset.id, jobs.c.asset.in_(children), jobs.c.asset.in_(translations))
+        its_jobs = set(connection.scalars(sa.select(jobs.c.id).where(readers)))
+        found += [path for path in self._layout.runner.glob("work/*") if path.stem in its_jobs]
+        ingest = ["inbox files that an ingest reads"] if is_ingested_again(connection, asset.id) else []
+        return sorted(str(path.relative_to(data)) for path in found) + ingest
+
+    def _find(self, query: sa.Select[tuple[object, ...]]) -> list[Asset]:
+        with self._ports.catalogue.reading() as connection:
+            return find_assets(connection, query)
+
+
+def _vacuum(database: str) -> None:
+    """Rewrite SQLite's file and empty its log. `secure_delete` would miss the copies that page splits leave."""
+    with closing(sqlite3.connect(database, timeout=30, isolation_level=None)) as connection:
+        connection.execute("VACUUM")
+        if connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]:
+            raise Unavailable(f"another program keeps a transaction open in {database}: end it")
+
+
+def _empty_logs(layout: Layout) -> None:
+    """Logs can quote file names and values, except for that of the chain."""
+    for path in layout.log.glob("*.log*"):
+        if not path.name.startswith("chain."):
+            os.truncate(path, 0)  # its service keeps it open
