@@ -86,7 +86,7 @@ def build(settings: Settings) -> Ports:
 
 def _issuers(settings: Settings) -> list[Issuer]:
     """The registry's issuer, and the one of people if it is another."""
-    own = Issuer(settings.jwt_issuer, settings.jwks_file)
+    own = Issuer(settings.jwt_issuer, settings.jwks_file, lists_all_roles=not settings.data)
     people = replace(
         Issuer(settings.oidc_issuer) if settings.oidc_issuer else own,
         audience=settings.oidc_audience,

@@ -6,6 +6,8 @@ import base64
 import hmac
 import json
 import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -17,6 +19,7 @@ from joserfc.jwk import ECKey, KeySet, RSAKey
 from polyshare.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 from polyshare.web.auth import AUDIENCE, Authenticator, Issuer
+from polyshare.web.function import caller_of
 from tests.support.http_world import ISSUER, HttpWorld
 from tests.support.world import ALICE
 
@@ -177,10 +180,13 @@ class LocalIssuer:
 
     def __init__(self, *keys: ECKey) -> None:
         self.keys, self.key_requests = list(keys), 0
+        self.answers = threading.Event()
+        self.answers.set()
         outer = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_GET(self) -> None:
+                outer.answers.wait(30)
                 outer.key_requests += self.path == "/keys"
                 found = (
                     KeySet(outer.keys).as_dict(private=False)
@@ -225,6 +231,39 @@ def test_forged_tokens_do_not_flood_the_issuer() -> None:
         with pytest.raises(Unauthenticated):
             authenticator.caller(f"Bearer {issuer.token(other, 'first')}{number}", NOW + number / 100)
     assert issuer.key_requests <= 2
+
+
+def test_slow_issuer_holds_up_nobody() -> None:
+    key = ECKey.generate_key("P-256", {"kid": "first"})
+    slow, other = LocalIssuer(key), LocalIssuer(key)
+    authenticator = Authenticator(Issuer(slow.url), Issuer(other.url))
+    authenticator.caller(f"Bearer {slow.token(key, 'first')}", NOW)
+    slow.answers.clear()
+    tokens, began = [issuer.token(key, "first") for issuer in (slow, slow, other)], time.monotonic()
+    with ThreadPoolExecutor() as threads:
+        callers = list(threads.map(lambda token: authenticator.caller(f"Bearer {token}", NOW + 400), tokens))
+    assert time.monotonic() - began < 5
+    assert {caller.subject for caller in callers} == {"alice"}
+    slow.keys.clear()
+    slow.answers.set()
+    with pytest.raises(Unavailable):  # old keys are not trusted for ever
+        authenticator.caller(f"Bearer {slow.token(key, 'first')}", NOW + 4000)
+
+
+def test_machine_token_loses_the_role_that_its_creator_lost(http: HttpWorld) -> None:
+    earlier = http.token(orgs={})
+    machine = http.call("govern", "POST", "/tokens", {"name": "ci", "organisation": "acme"}).json["token"]
+
+    def role_after(token: str) -> Role | None:
+        assert http.call("catalogue", "GET", "/", token=token).status == 200
+        return caller_of(http.world.ports, f"Bearer {machine}", http.clock.now()).role("acme")
+
+    http.clock.time += 10
+    assert role_after(earlier) == role_after(http.token(sub="bob", orgs={})) == Role.PUBLISHER
+    assert role_after(http.token(orgs={"acme": "admin"})) == Role.PUBLISHER
+    assert role_after(http.token(orgs={"acme": "reader"})) == Role.READER
+    with pytest.raises(Unauthenticated):
+        role_after(http.token(orgs={"other": "admin"}))
 
 
 def test_unavailable_issuer_is_reported() -> None:

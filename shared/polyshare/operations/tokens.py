@@ -1,8 +1,9 @@
-"""Tokens for machines: one role in one organisation, until a date or until somebody revokes them."""
+"""Tokens for machines: one role in one organisation, until they expire, are revoked, or their creator loses it."""
 
 from __future__ import annotations
 
 import base64
+from dataclasses import dataclass
 from hashlib import sha256
 
 import sqlalchemy as sa
@@ -18,6 +19,15 @@ from polyshare.operations.access import note, organisation_of
 
 PREFIX = "polyshare_"  # recognised by tools that search for leaked secrets
 _LONGEST = 366 * 86_400.0
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """A person's roles according to an issuer, at the Unix time `issued`."""
+
+    caller: Caller
+    issued: float
+    lists_all_roles: bool
 
 
 def create(ports: Ports, caller: Caller, body: CreateToken) -> MachineToken:
@@ -73,6 +83,26 @@ def caller_of(ports: Ports, token: str) -> Caller:
     if row is None or row.expires <= ports.clock.now():
         raise Unauthenticated("the token was revoked or has expired: create another with polyshare token create")
     return Caller(f"{row.by} ({row.name})", {row.organisation: Role[row.role.upper()]}, is_machine=True)
+
+
+def follow_creator(ports: Ports, login: Login) -> None:
+    """Lower the tokens that a person created before a login to the roles of that login; revoke those without one."""
+    caller, now = login.caller, ports.clock.now()
+    older = sa.select(tokens).where(tokens.c.by == caller.subject, tokens.c.at < login.issued)
+    with ports.catalogue.reading() as connection:
+        rows = connection.execute(older).all()
+    for row in rows:
+        role = caller.role(row.organisation)
+        if role is None and not login.lists_all_roles:
+            continue
+        higher = [other.name.lower() for other in Role if role is None or other > role]
+        if row.role in higher:
+            change = tokens.delete() if role is None else tokens.update().values(role=role.name.lower())
+            action = "revoke_token" if role is None else "lower_token"
+            detail = {"name": row.name, "reason": f"its creator is no longer {row.role}"}
+            with ports.catalogue.transaction() as connection:
+                if connection.execute(change.where(tokens.c.digest == row.digest, tokens.c.role.in_(higher))).rowcount:
+                    note(connection, caller, action, None, now, organisation=row.organisation, detail=detail)
 
 
 def _named(organisation: str, name: str) -> sa.ColumnElement[bool]:

@@ -9,18 +9,20 @@ import base64
 import hmac
 import json
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 from polyshare.domain.assets import ANONYMOUS, Caller, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
+from polyshare.operations.tokens import Login
+from polyshare.web.issuer_keys import IssuerKeys
 
 AUDIENCE = "polyshare"
 ALGORITHMS = ["EdDSA", "Ed25519", "ES256", "RS256"]
-_KEYS_SECONDS = 300.0  # how long an issuer's keys are cached
 _MAX_CACHED = 1024  # cached tokens
 
 
@@ -33,6 +35,7 @@ class Issuer:
     audience: str = AUDIENCE
     groups: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # group → {organisation: role}
     groups_claim: str = "groups"
+    lists_all_roles: bool = True  # False: a token says nothing about the organisations that it leaves out
 
     def roles(self, claims: Mapping[str, Any]) -> dict[str, Role]:
         """The caller's role in each organisation. Raises Unauthenticated."""
@@ -53,12 +56,17 @@ class Authenticator:
 
     def __init__(self, *issuers: Issuer) -> None:
         self._issuers = {issuer.url: issuer for issuer in issuers}
-        self._keys: dict[str, tuple[float, Any]] = {}  # issuer → when they were read, and its keys
+        self._keys = {issuer.url: IssuerKeys(issuer.url, partial(_read_keys, issuer)) for issuer in issuers}
         self._known: dict[bytes, tuple[float, Caller]] = {}
         self._lock = threading.Lock()
 
-    def caller(self, authorization: str | None, now: float) -> Caller:
-        """The caller of a request with this Authorization header; anonymous without one. Raises Unauthenticated."""
+    def caller(
+        self, authorization: str | None, now: float, on_login: Callable[[Login], None] = lambda login: None
+    ) -> Caller:
+        """The caller of a request with this Authorization header; anonymous without one. Raises Unauthenticated.
+
+        `on_login` is called for a valid token that is not cached.
+        """
         if authorization is None:
             return ANONYMOUS
         scheme, _, token = authorization.partition(" ")
@@ -67,7 +75,10 @@ class Authenticator:
         fingerprint = sha256(token.encode()).digest()
         known = self._known.get(fingerprint)
         if known is None:
-            known = self._check(token.strip(), now)
+            expires, login = self._check(token.strip(), now)
+            if expires > now:
+                on_login(login)
+            known = expires, login.caller
             with self._lock:
                 if len(self._known) >= _MAX_CACHED:
                     self._known.clear()
@@ -83,7 +94,7 @@ class Authenticator:
         expires, caller = self._known.get(sha256(authorization.partition(" ")[2].encode()).digest(), (0.0, None))
         return caller if expires > now and authorization[:7].lower() == "bearer " else None
 
-    def _check(self, token: str, now: float) -> tuple[float, Caller]:
+    def _check(self, token: str, now: float) -> tuple[float, Login]:
         from joserfc import jwt
         from joserfc.errors import JoseError
 
@@ -93,7 +104,7 @@ class Authenticator:
         claims: dict[str, Any] = {}
         for fresh in (False, True):  # an unknown key may be new: reload the keys once
             try:
-                claims = jwt.decode(token, self._key_set(issuer, now, fresh=fresh), algorithms=ALGORITHMS).claims
+                claims = jwt.decode(token, self._keys[issuer.url].get(now, fresh=fresh), algorithms=ALGORITHMS).claims
                 break
             except (JoseError, ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
                 if fresh:
@@ -107,15 +118,8 @@ class Authenticator:
             raise Unauthenticated("the token has no exp claim, or no sub claim of 1 to 255 characters")
         if isinstance(claims.get("nbf"), int | float) and claims["nbf"] > now + 60:
             raise Unauthenticated("the token is not valid yet: check this machine's clock")
-        return float(expires), Caller(subject, issuer.roles(claims))
-
-    def _key_set(self, issuer: Issuer, now: float, *, fresh: bool) -> Any:
-        with self._lock:
-            read, keys = self._keys.get(issuer.url, (float("-inf"), None))
-            if keys is None or now - read > _KEYS_SECONDS or (fresh and now - read > 10):
-                keys = _read_keys(issuer)
-                self._keys[issuer.url] = now, keys
-            return keys
+        issued = claims["iat"] if isinstance(claims.get("iat"), int | float) else 0
+        return float(expires), Login(Caller(subject, issuer.roles(claims)), min(issued, now), issuer.lists_all_roles)
 
 
 def _read_keys(issuer: Issuer) -> Any:

@@ -379,7 +379,7 @@ def caller_of(world: Ports, authorization: str | None, now: float) -> Caller:
     _, _, token = (authorization or "").partition(f"Bearer {tokens.PREFIX}")
     if token:
         return tokens.caller_of(world, tokens.PREFIX + token)
-    return world.authenticator.caller(authorization, now)
+    return world.authenticator.caller(authorization, now, partial(tokens.follow_creator, world))
 
 
 def _check_platform(world: Ports, authorization: str | None) -> None:
