@@ -131,6 +131,16 @@ def test_only_invalid_records_of_a_reverted_batch_are_rejected(
     assert anchor(ports_for(fake, catalogue, SettableClock())) == 0
 
 
+def test_records_that_depend_on_a_rejected_one_are_rejected(fake: FakeLedger, catalogue: Catalogue) -> None:
+    family = Family(fake)
+    family.fill(catalogue)
+    fake.poisoned = {family.second.id}
+    assert anchor(ports_for(fake, catalogue, SettableClock())) == family.size
+    found = states(catalogue)
+    assert set(found.values()) == {"done", "rejected"}
+    assert {asset for (asset, _), state in found.items() if state == "done"} == {str_id(family.first)}
+
+
 def test_unmined_transaction_is_reported_and_resent_unchanged(fake: FakeLedger, catalogue: Catalogue) -> None:
     family = Family(fake)
     family.fill(catalogue)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any, Literal
 
 import sqlalchemy as sa
@@ -103,7 +104,17 @@ class _Signer:
             self._store(batches)
             settled += self._settle()
             self._ports.gather(began, sum(map(len, batches)))
-        return settled
+        return settled + self._reject_orphans()
+
+    def _reject_orphans(self) -> int:
+        """Reject the writes that wait for a rejected record. `anchor` repeats this for those that wait for them."""
+        with self._ports.catalogue.reading() as connection:
+            orphans = list(islice(_orphans(connection), _PAGE))
+        if orphans:
+            with self._lease.transaction() as connection:
+                for write in orphans:
+                    self._reject(connection, write, "the ledger rejected a record that this one refers to")
+        return len(orphans)
 
     def _settle(self) -> int:
         """Send every signed transaction, wait for its receipt and store the outcome."""
@@ -313,26 +324,43 @@ def _has_work(ports: Ports) -> bool:
             connection.execute(_IS_SIGNED).first()
             or _halves_of_failed(connection)
             or next(_ready(connection, page=1), None) is not None
+            or next(_orphans(connection), None) is not None
         )
 
 
 def _ready(connection: sa.Connection, page: int = _PAGE) -> Iterator[Write]:
     """Pending writes whose prerequisites are anchored, oldest first. `page` is the size of the first query."""
+    for found, needed in _pending(connection, page):
+        anchored = _among(connection, assets.c.id, needed, assets.c.anchored.is_not(None))
+        yield from (write for write in found if _prerequisites(write) <= anchored)
+
+
+def _orphans(connection: sa.Connection) -> Iterator[Write]:
+    """Pending writes with a prerequisite that the ledger rejected."""
+    is_rejected = (writes.c.action == "register") & (writes.c.state == "rejected")
+    for found, needed in _pending(connection, _PAGE):
+        rejected = _among(connection, writes.c.asset, needed, is_rejected)
+        yield from (write for write in found if _prerequisites(write) & rejected)
+
+
+def _pending(connection: sa.Connection, page: int) -> Iterator[tuple[Sequence[Write], list[str]]]:
+    """Pages of pending writes, each with all their prerequisites."""
     last = 0
     while found := connection.execute(_READY, {"after": last, "most": page}).all():
-        needed = {write.row: {*write.after, *([write.asset] if write.action != "register" else [])} for write in found}
-        anchored = _anchored(connection, sorted(set().union(*needed.values())))
-        yield from (write for write in found if needed[write.row] <= anchored)
+        yield found, sorted(set().union(*map(_prerequisites, found)))
         last, page = found[-1].row, _PAGE
 
 
-def _anchored(connection: sa.Connection, ids: Sequence[str]) -> set[str]:
+def _prerequisites(write: Write) -> set[str]:
+    return {*write.after, *([write.asset] if write.action != "register" else [])}
+
+
+def _among(
+    connection: sa.Connection, column: sa.Column[str], ids: Sequence[str], condition: sa.ColumnElement[bool]
+) -> set[str]:
     found: set[str] = set()
     for start in range(0, len(ids), 1000):  # databases limit the parameters of a statement
-        some = ids[start : start + 1000]
-        found.update(
-            connection.scalars(sa.select(assets.c.id).where(assets.c.id.in_(some), assets.c.anchored.is_not(None)))
-        )
+        found.update(connection.scalars(sa.select(column).where(column.in_(ids[start : start + 1000]), condition)))
     return found
 
 

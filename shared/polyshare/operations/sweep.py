@@ -12,7 +12,17 @@ from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.catalogue.assets import read_asset
 from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobState
-from polyshare.catalogue.tables import assets, idempotency, inbox_drops, jobs, sign_ins, tokens, uploads, writes
+from polyshare.catalogue.tables import (
+    assets,
+    idempotency,
+    inbox_drops,
+    jobs,
+    parents,
+    sign_ins,
+    tokens,
+    uploads,
+    writes,
+)
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.errors import PolyshareError
@@ -110,8 +120,14 @@ def _finish_jobs(ports: Ports) -> None:
 
 
 def _start_waiting(ports: Ports) -> None:
-    waiting = _rows(ports, sa.select(jobs.c.id).where(jobs.c.state == JobState.WAITING), jobs.c.id)
-    _each(ports, waiting, lambda row: start(ports, row.id))
+    """Start the jobs whose inputs are anchored, and fail those whose inputs never will be."""
+    rejected = writes.c.state == "rejected", writes.c.action.in_(("register", "result"))
+    of_input = parents.c.asset == jobs.c.asset, writes.c.asset == parents.c.parent
+    registered = assets.c.id == jobs.c.asset, assets.c.state == State.QUEUED
+    is_orphan = sa.exists().where(*of_input, *rejected, *registered).label("is_orphan")
+    waiting = _rows(ports, sa.select(jobs.c.id, is_orphan).where(jobs.c.state == JobState.WAITING), jobs.c.id)
+    reason = "the ledger rejected an input of this job: register the input again"
+    _each(ports, waiting, lambda row: fail(ports, row.id, reason) if row.is_orphan else start(ports, row.id))
 
 
 def _recover_jobs(ports: Ports) -> None:

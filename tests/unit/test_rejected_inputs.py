@@ -1,0 +1,20 @@
+"""Nothing waits for a record that the ledger rejected."""
+
+from __future__ import annotations
+
+import uuid
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets, writes
+from tests.support.world import World
+
+
+def test_training_on_a_rejected_dataset_fails() -> None:
+    world = World()
+    dataset = world.dataset()
+    world.ledger.poisoned = {uuid.UUID(dataset.id).bytes}
+    model = world.model(dataset.id)
+    world.settle(sweeps=2)
+    assert world.row(assets, model.id).state == "failed"
+    assert {row.state for row in world.rows(sa.select(writes))} == {"rejected"}
