@@ -339,3 +339,12 @@ def test_files_close_together_are_read_at_once() -> None:
     ]
     lengths = [length for _, length, _ in runs((i * mib, mib, i) for i in range(1, 40))]
     assert lengths == [16 * mib, 16 * mib, 7 * mib]
+
+
+def test_packs_and_their_files_have_a_size_limit() -> None:
+    with pytest.raises(TooLarge):
+        Entry("polyshare.packs/000000.tar", Digest(2**30, bytes(32), bytes(32)))
+    listed = io.BytesIO()
+    write([Listed("a", 2**30, "0" * 64, "0" * 64, pack=0)], listed)  # a client would read it into memory
+    with pytest.raises(TooLarge):
+        list(Listing.read(listed))

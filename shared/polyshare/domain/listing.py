@@ -21,7 +21,7 @@ import msgspec
 
 from polyshare.domain import decoding
 from polyshare.domain.hashing import LARGEST_FILE, Digest, part_count
-from polyshare.domain.manifest import LIST, Entry, Manifest, Together, check_path, leaf, pack_path
+from polyshare.domain.manifest import LARGEST_PACK, LIST, Entry, Manifest, Together, check_path, leaf, pack_path
 from polyshare.domain.tree import root
 from polyshare.errors import Invalid, Mismatch, TooLarge
 
@@ -149,6 +149,8 @@ def _read(file: BinaryIO) -> Iterator[Listed]:
         before = check_path(listed.path)
         if bool(listed.parts_root) != (part_count(listed.size) > 1):
             raise Invalid(f"{LIST} has a wrong parts_root for {listed.path[:200]!r}")
+        if listed.pack is not None and listed.offset + listed.size > LARGEST_PACK:
+            raise TooLarge(f"{LIST} has {listed.path[:200]!r} in a pack of over {LARGEST_PACK:,} bytes")
         yield listed
 
 

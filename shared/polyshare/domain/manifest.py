@@ -24,6 +24,7 @@ from polyshare.errors import Invalid, TooLarge
 LONGEST_PATH = 1024  # bytes of UTF-8, S3's limit
 LIST = "polyshare.files.gz"  # the list of the files, if some are in packs
 _LARGEST_LIST = 2 * 1024**3  # bytes
+LARGEST_PACK = 16 * 1024 * 1024  # bytes: one part of an upload
 _MOST_FOLDERS = 20_000_000
 _PACK = re.compile(r"polyshare\.packs/[0-9]{6}\.tar")
 _OWN = re.compile(r"polyshare\.(json|files\.gz|packs)|\.polyshare-partial", re.IGNORECASE)  # in downloads
@@ -179,10 +180,11 @@ class Entry:
     parts: tuple[bytes, ...] = field(default=(), compare=False)  # empty if they are not known here
 
     def __post_init__(self) -> None:
-        if self.path == LIST:
-            if self.size > _LARGEST_LIST:
-                raise TooLarge(f"{LIST} has {self.size:,} bytes, over the limit of {_LARGEST_LIST:,}")
-        elif not is_pack(self.path):
+        if self.path == LIST or is_pack(self.path):
+            limit = _LARGEST_LIST if self.path == LIST else LARGEST_PACK
+            if self.size > limit:
+                raise TooLarge(f"{self.path} has {self.size:,} bytes, over the limit of {limit:,}")
+        else:
             check_path(self.path)
         if self.parts:
             self.digest.check_parts(self.parts)

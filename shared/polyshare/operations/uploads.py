@@ -30,7 +30,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, State
 from polyshare.domain.hashing import Digest, part_count, part_range
 from polyshare.domain.listing import Contents, Listing
-from polyshare.domain.manifest import LIST, Entry, Manifest, is_pack
+from polyshare.domain.manifest import LARGEST_PACK, LIST, Entry, Manifest, is_pack
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, PolyshareError, TooLarge
 from polyshare.operations.access import readable
 from polyshare.ports import Bucket
@@ -338,7 +338,7 @@ def _right_packs(ports: Ports, start: str, known: set[str]) -> set[str]:
 
 
 def _check_pack(ports: Ports, key: str, digest: bytes) -> None:
-    packs.check(ports.store().get_range(Bucket.BLOBS, key, 0, packs.LARGEST_PACK), digest)
+    packs.check(ports.store().get_range(Bucket.BLOBS, key, 0, LARGEST_PACK), digest)
 
 
 def _is_of_pack(key: str) -> bool:

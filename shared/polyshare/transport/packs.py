@@ -13,12 +13,11 @@ from typing import TypeVar
 
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Listed, member
-from polyshare.domain.manifest import Entry, check_path, leaf, pack_path
+from polyshare.domain.manifest import LARGEST_PACK, Entry, check_path, leaf, pack_path
 from polyshare.errors import Invalid, Mismatch
 from polyshare.transport import tar
 
 LARGEST_FILE = 1024 * 1024  # larger files are objects of their own
-LARGEST_PACK = 16 * 1024 * 1024  # one part of an upload
 FEWEST = 100  # small files; fewer are objects of their own
 _READ, _GAP = 16 * 1024 * 1024, 64 * 1024  # bytes read at once; unwanted bytes that are cheaper than a request
 T = TypeVar("T")
