@@ -9,13 +9,14 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
+import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
-from polyshare.errors import NotFound, Unavailable
+from polyshare.errors import NotFound, TooLarge, Unavailable
 from polyshare.sandbox import scratch
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_PROGRAM, Finished, Mount, Overloaded, Prepared, Run, ignore_log, never
@@ -23,6 +24,9 @@ from polyshare.sandbox.supervise import Watched, supervise
 from polyshare.sandbox.uids import hand_over, nobodys_uid
 
 LABEL = "polyshare.job"
+_JOB_LABEL = "polyshare.job.id"
+_LARGEST_IMAGE = 64 * 1024**3  # bytes, unpacked
+_LEAST_SPACE = 1024**3  # bytes that a pull leaves free
 _TIMEOUT = 60  # seconds, for commands that neither run a job nor pull an image
 _PULL_TIMEOUT = 1800
 _NOT_STARTED = (126, 127)  # exit codes of an engine that can't run the command
@@ -52,7 +56,7 @@ def resolve(image: str) -> str:
     engine = probe().engine
     digest = _local_digest(engine, image)
     if digest is None:
-        answer = _call(engine, "pull", "--quiet", image, seconds=_PULL_TIMEOUT)
+        answer = pull(engine, image)
         digest = _local_digest(engine, image) if answer.returncode == 0 else None
         if digest is None:
             message = " ".join(answer.stderr.split())[-300:]
@@ -69,20 +73,59 @@ def prepare(reference: str, progress: Callable[[str], None]) -> Prepared:
     found = _find(engine, image)
     if found is None:
         progress(f"pulling {image}")
-        answer = _call(engine, "pull", "--quiet", image, seconds=_PULL_TIMEOUT)
+        answer = pull(engine, image)
         if answer.returncode:
             raise Unavailable(f"image {image} can't be pulled: {' '.join(answer.stderr.split())[-300:]}")
     return Prepared(reference, image=found or image, python="python")
 
 
+def pull(engine: Engine, image: str, limit: int = _LARGEST_IMAGE) -> subprocess.CompletedProcess[str]:
+    """Pull an image. Raises TooLarge if it has more than `limit` bytes, or fills the disk.
+
+    Engines have no such option, and manifests state only compressed sizes. So the engine's disk is watched: a pull can
+    use twice the limit, for the download and its unpacked layers.
+    """
+    form = "{{.DockerRootDir}}" if engine[0] == "docker" else "{{.Store.GraphRoot}}"
+    storage = _call(engine, "info", "--format", form).stdout.strip()
+    least, deadline = max(_LEAST_SPACE, (_free(storage) or 0) - 2 * limit), time.monotonic() + _PULL_TIMEOUT
+    too_large = TooLarge(
+        f"image {image} needs more than {limit / 1024**3:g} GiB, or than the disk has free: use a smaller one,"
+        f" or ask the operator to run {engine[0]} pull"
+    )
+    command, quiet = [*engine, "pull", "--quiet", image], subprocess.DEVNULL
+    with subprocess.Popen(command, stdin=quiet, stdout=quiet, stderr=subprocess.PIPE, text=True) as process:
+        try:
+            while True:
+                with suppress(subprocess.TimeoutExpired):
+                    errors = process.communicate(timeout=0.5)[1]
+                    break
+                if (free := _free(storage)) is not None and free < least:
+                    raise too_large
+                if time.monotonic() > deadline:
+                    raise Overloaded(f"{engine[0]} did not pull {image} within {_PULL_TIMEOUT} s")
+        finally:
+            process.kill()
+    size = _call(engine, "image", "inspect", "--format", "{{.Size}}", image).stdout.strip()
+    if size.isdigit() and int(size) > limit:
+        _call(engine, "rmi", image)
+        raise too_large
+    return subprocess.CompletedProcess(command, process.returncode, "", errors)
+
+
 def remove_leftovers(owner: str) -> None:
-    """Remove the containers of a runner that was killed; `owner` is its name in these runs."""
-    for name in ("podman", "docker"):
-        if shutil.which(name):
-            listed = _call((name,), "ps", "--all", "--quiet", "--filter", f"label={LABEL}={owner}")
-            for container in listed.stdout.split() if listed.returncode == 0 else ():
-                _call((name,), "kill", container)  # rm alone waits ten seconds
-                _call((name,), "rm", "--force", container)
+    """Remove the containers of a killed runner, or of one of its jobs: `owner` is RUNNER or RUNNER/JOB.
+
+    Raises Overloaded if one remains.
+    """
+    listing = "ps", "--all", "--quiet", "--filter", f"label={_JOB_LABEL if '/' in owner else LABEL}={owner}"
+    for name in filter(shutil.which, ("podman", "docker")):
+        listed = _call((name,), *listing)
+        found = listed.stdout.split() if listed.returncode == 0 else []
+        for container in found:
+            _call((name,), "kill", container)  # rm alone waits ten seconds
+            _call((name,), "rm", "--force", "--volumes", container)
+        if found and _call((name,), *listing).stdout.strip():
+            raise Overloaded(f"{name} can't remove the container of an earlier attempt: see {name} ps --all")
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,12 +191,8 @@ class Container:
     def _command(self, run: Run, name: str, mounts: tuple[Mount, ...], uid: int) -> list[str]:
         limits = run.limits
         arguments = [*_started(self.engine, limits, capped=self.capped), "--name", name, "--ipc=private"]
-        arguments += [
-            "--label",
-            f"{LABEL}={self.owner}",
-            "--workdir",
-            HOME,
-        ]
+        arguments += ["--label", f"{LABEL}={self.owner.partition('/')[0]}", "--label", f"{_JOB_LABEL}={self.owner}"]
+        arguments += ["--workdir", HOME]
         for key, value in {**run.environ, "HOME": HOME}.items():
             arguments += ["--env", f"{key}={value}"]
         arguments += [
@@ -193,6 +232,14 @@ class _First:
             if answer.returncode == 0 and answer.stdout.strip().isdigit():
                 self._pid = int(answer.stdout) or None
         return self._pid
+
+
+def _free(folder: str) -> int | None:
+    """Free bytes on a folder's disk; None if the engine is on another machine."""
+    try:
+        return shutil.disk_usage(folder).free
+    except OSError:
+        return None
 
 
 def _local_digest(engine: Engine, image: str) -> str | None:

@@ -30,6 +30,7 @@ from polyshare.sandbox import container, environment, machine, scratch
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.gpus import gpus
 from polyshare.sandbox.processes import die_with
+from polyshare.sandbox.run import Sandbox
 
 if TYPE_CHECKING:
     from multiprocessing.context import ForkProcess
@@ -99,7 +100,8 @@ class Daemon:
 
     def _clean(self) -> None:
         """Clean up after a killed daemon. Its processes are gone, but containers may still run."""
-        container.remove_leftovers(self._owner)
+        with contextlib.suppress(Unavailable):  # each job tries again before it runs
+            container.remove_leftovers(self._owner)
         for folder in ("work", "running"):
             if (self._spool / folder).is_dir():
                 scratch.remove(self._spool / folder)
@@ -146,6 +148,13 @@ class Daemon:
     def _end(self, name: str, code: int) -> None:
         """Handle the exit of a job's process. A status other than 0 leads to a retry."""
         del self._running[name]
+        if code < 0:  # killed, so it has not cleaned up
+            try:
+                container.remove_leftovers(self._owner_of(name))
+                if (self._spool / "work" / name).exists():
+                    scratch.remove(self._spool / "work" / name)
+            except Unavailable as error:
+                _log.warning("job %s: %s", name, error.message)
         self._schedule.release(name)
         self._next_reading = 0.0
         note = self._spool / "running" / name
@@ -161,6 +170,16 @@ class Daemon:
         tries.pause = min(2 * tries.pause, _SLOWEST_RETRY)
         tries.again = time.monotonic() + tries.pause
         _log.warning("job %s: %s; retry in %.0f s", name, reason, tries.pause)
+
+    def _owner_of(self, name: str) -> str:
+        """The label of a job's containers, which is the same in all attempts."""
+        return f"{self._owner}/{name.partition('.')[0]}"
+
+    def _sandbox(self, name: str, reference: str) -> Sandbox:
+        """Raises Overloaded, so that the job waits, while a container of an earlier attempt remains."""
+        if reference.startswith("oci:"):
+            container.remove_leftovers(self._owner_of(name))
+        return choose(reference, self._owner_of(name))
 
     def _work(self, grant: Grant, client: httpx.Client, parent: int) -> None:
         """Run a job in its own process. For a retry, write the reason to the file in `running`."""
@@ -180,7 +199,7 @@ class Daemon:
                 work,
                 self._cache,
                 grant.cores,
-                partial(choose, owner=self._owner),
+                partial(self._sandbox, name),
                 gpus=grant.gpus,
                 spare_cores=grant.spare_cores,
                 capacity=Capacity(machine.usable_memory(), shutil.disk_usage(work).free),
