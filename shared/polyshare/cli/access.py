@@ -213,14 +213,26 @@ def invite(user: str, data: str | None, organisation: str, role: str, days: floa
 @click.command()
 @_json
 def join(as_json: bool) -> None:
-    """Log in to a registry with the link of an invitation, and trust its ledger from now on."""
-    from polyshare.client.join import accept
-    from polyshare.client.profile import profile_path, save_profile
+    """Log in to a registry with the link of an invitation, and trust its ledger from now on.
 
+    Your earlier profile is kept in a file beside the new one.
+    """
+    from polyshare.client.join import accept
+    from polyshare.client.profile import keep_profile, profile_path, save_profile
+    from polyshare.stack.layout import read_json
+    from polyshare.stack.profile import keep_signers
+
+    path = profile_path(os.environ)
     link = click.prompt("link", err=True) if sys.stdin.isatty() else sys.stdin.readline()
-    path, profile = profile_path(os.environ), accept(link.strip())
+    if path.exists() and sys.stdin.isatty() and not as_json:
+        click.confirm(f"Replace your profile {path}? A copy is kept.", default=True, abort=True, err=True)
+    profile = keep_signers(accept(link.strip()), read_json(path))
+    kept = keep_profile(path)
     save_profile(path, profile)
     if as_json:
-        echo_json({"profile": str(path), "url": profile["url"], "organisation": profile["organisation"]})
+        joined = {"profile": str(path), "url": profile["url"], "organisation": profile["organisation"]}
+        echo_json({**joined, "previous_profile": kept and str(kept)})
     else:
         _print_login(profile, path)
+        if kept:
+            echo(f"your earlier profile is kept; to use it:  export POLYSHARE_CONFIG={kept}", err=True)

@@ -7,6 +7,7 @@ import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -87,3 +88,13 @@ def template(url: str) -> str:
 def save_profile(path: Path, profile: Mapping[str, Any]) -> None:
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     write_private(path, json.dumps(profile, indent=2) + "\n")
+
+
+def keep_profile(path: Path) -> Path | None:
+    """Copy a profile that is about to be replaced to a new file beside it; None if there is no profile."""
+    if not path.exists():
+        return None
+    names = (path.with_stem(f"{path.stem}.before-{number}") for number in count(1))
+    copy = next(name for name in names if not name.exists())
+    write_private(copy, path.read_bytes())
+    return copy
