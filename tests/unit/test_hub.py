@@ -204,6 +204,31 @@ def test_uploaded_file_is_preferred_to_one_with_a_claimed_sha256(hub: Hub) -> No
     assert hub.http.store.read(Signed(hub.read("good").headers["location"])) == (200, BIG)
 
 
+def test_copy_by_sha256_is_checked(hub: Hub) -> None:
+    files = Files({"wrong": bytes(len(BIG)), "right": BIG + b"!"})
+    wrong, right = files.listed()
+    listed = [{**wrong, "digest": f"sha256:{sha256(BIG).hexdigest()}"}, right]
+    hub.http.world.register("register_model", "/imported", {"name": "net", "files": listed}, files, BOB)
+    assert hub.commit(large("copy", BIG)).status == 409
+    assert hub.commit(large("copy", BIG + b"!")).status == 200
+
+
+@pytest.mark.parametrize("before", [None, "public", "organisation"])
+def test_commit_after_a_revoked_private_version_is_private(hub: Hub, before: str | None) -> None:
+    world = hub.http.world
+    if before:
+        world.imported(name="net", visibility=before)
+    world.govern("revoke", world.imported(name="net", visibility="private").id, {"reason": "wrong"})
+    assert hub.commit(file("a", b"1")).status == 200
+    assert world.rows(sa.select(assets).order_by(assets.c.version.desc()))[0].visibility == "private"
+
+
+def test_unreadable_name_takes_no_commit(hub: Hub) -> None:
+    hub.create(caller=BOB)
+    hub.http.world.imported(name="net", visibility="private")
+    assert hub.commit(file("a", b"1"), caller=BOB).status in (404, 409)
+
+
 def test_one_version_is_no_place_for_a_commit(hub: Hub) -> None:
     hub.create()
     hub.commit(file("a", b"1"))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import binascii
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from functools import cache, partial
 from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -138,8 +138,14 @@ def newest(ports: Ports, caller: Caller, kind: str, name: str) -> Repository:
     try:
         return find(ports, caller, kind, name)
     except RevisionNotFound:
-        reserved = _reserved(ports, caller, kind, name, Visibility.ORGANISATION)
+        reserved = _reserved(ports, caller, kind, name, None)
         return Repository(reserved, Contents(reserved.id))
+
+
+def checked_sha256(repository: Repository, file: Listed) -> str | None:
+    """A file's SHA-256, unless it is only its registrant's claim: of large files, the store checks only the parts."""
+    is_checked = not file.parts_root or repository.contents.key(file).endswith(f"/lfs-{file.size}-{file.sha256}")
+    return file.sha256 if is_checked else None
 
 
 def start_uploads(ports: Ports, caller: Caller, kind: str, name: str, objects: Sequence[Object]) -> Iterator[list[str]]:
@@ -180,6 +186,9 @@ def commit(ports: Ports, caller: Caller, kind: str, name: str, lines: BinaryIO) 
         acknowledge(ports, read_asset(last))
     base = newest(ports, caller, kind, name)
     reserved = reserved_name(ports, caller, organisation, short)
+    visibility = base.asset.visibility
+    if last is not None and visibility.exceeds(last.visibility):  # the base is older if the last one can't be used
+        visibility = Visibility(last.visibility)
     with TemporaryDirectory(prefix="polyshare-") as place:
         changed = _changed(ports, base, partial(_sent_before, ports, caller, name), _read(lines), Path(place))
         if not changed:
@@ -190,7 +199,7 @@ def commit(ports: Ports, caller: Caller, kind: str, name: str, lines: BinaryIO) 
         manifest = folder.manifest_of(sources)
         declaration = Declaration(
             _REGISTERED_AS[kind],
-            Registration(organisation=organisation, name=short, visibility=base.asset.visibility),
+            Registration(organisation=organisation, name=short, visibility=visibility),
             manifest,
             fields={"trained_by_platform": False} if kind == "models" else {},
             reserved=reserved.id if reserved else None,
@@ -216,6 +225,7 @@ def _changed(
 ) -> list[folder.Source]:
     """The files of the next version. Deletions are of the newest one's files."""
     known = {file.sha256: file for file in base.files.values()}  # clients copy files by their SHA-256
+    is_right = cache(partial(_has_its_sha256, ports, base))
     added: dict[str, folder.Source] = {}
     deleted: set[str] = set()
     for number, operation in enumerate(operations):
@@ -231,7 +241,7 @@ def _changed(
             key = sent_before(Object(change.oid, change.size))
             if key is not None:  # and not the newest version's file, whose registrant may have claimed a wrong SHA-256
                 added[check_path(path)] = _uploaded(ports, key, change)
-            elif change.oid in known:
+            elif change.oid in known and is_right(known[change.oid]):
                 added[check_path(path)] = msgspec.structs.replace(_kept(ports, base, known[change.oid]), path=path)
             else:
                 raise Conflict(f"{path[:200]!r} was not uploaded for this version: start the upload again")
@@ -244,6 +254,10 @@ def _changed(
         raise EntryNotFound(f"{base.name} has no {min(deleted)[:200]!r}: A file with this name doesn't exist")
     kept = (_kept(ports, base, file) for path, file in base.files.items() if path not in gone and path not in added)
     return [*kept, *added.values()]
+
+
+def _has_its_sha256(ports: Ports, base: Repository, file: Listed) -> bool:
+    return file.sha256 == (checked_sha256(base, file) or _hash(ports, base.contents.key(file), file.size)[0])
 
 
 def _with_folders(path: str) -> Iterator[str]:
@@ -283,7 +297,7 @@ def _uploaded(ports: Ports, key: str, change: Change) -> _Stored:
     return _Stored(change.path, "", Hashed.of(change.size, bytes.fromhex(change.oid), parts), fetch=fetch, key=key)
 
 
-def _reserved(ports: Ports, caller: Caller, kind: str, name: str, visibility: Visibility) -> Asset:
+def _reserved(ports: Ports, caller: Caller, kind: str, name: str, visibility: Visibility | None) -> Asset:
     """The caller's reservation for the next version, which is made if there is none."""
     organisation, _, short = name.partition("/")
     found = reserved_name(ports, caller, organisation, short)
@@ -343,13 +357,9 @@ def _check(ports: Ports, key: str, uploaded: Object) -> bool:
     if row.completed:
         return True
     store.complete_multipart(Bucket.BLOBS, key, row.multipart, [None] * count)
-    whole, parts = sha256(), list[str]()
-    for number in range(1, count + 1):
-        data = store.get_range(Bucket.BLOBS, key, *part_range(uploaded.size, number))
-        whole.update(data)
-        parts.append(sha256(data).hexdigest())
+    whole, parts = _hash(ports, key, uploaded.size)
     head = store.head(Bucket.BLOBS, key)
-    if whole.hexdigest() != uploaded.oid or head is None or head.size != uploaded.size:
+    if whole != uploaded.oid or head is None or head.size != uploaded.size:
         with ports.catalogue.transaction() as connection:
             connection.execute(multiparts.delete().where(multiparts.c.key == key))
         store.delete(Bucket.BLOBS, [key])
@@ -358,3 +368,13 @@ def _check(ports: Ports, key: str, uploaded: Object) -> bool:
     with ports.catalogue.transaction() as connection:
         connection.execute(multiparts.update().where(multiparts.c.key == key).values(completed=True))
     return True
+
+
+def _hash(ports: Ports, key: str, size: int) -> tuple[str, list[str]]:
+    """Read a blob; returns its SHA-256 and those of its parts."""
+    whole, parts = sha256(), list[str]()
+    for number in range(1, part_count(size) + 1):
+        data = ports.store().get_range(Bucket.BLOBS, key, *part_range(size, number))
+        whole.update(data)
+        parts.append(sha256(data).hexdigest())
+    return whole.hexdigest(), parts
