@@ -112,6 +112,14 @@ def test_objects_are_read_and_status_is_overwritten(server: Server) -> None:
             server.inbox.get(absent, limit=1)
 
 
+@pytest.mark.parametrize("server", ["memory", "seaweedfs", "azure"], indirect=True)  # Google's stand-in can't delete
+def test_objects_are_deleted(server: Server) -> None:
+    for key in ("acme/a/x", "acme/a/y"):
+        server.drop(key, b"1")
+    server.inbox.delete(["acme/a/none", "acme/a/x"])
+    assert [item.key for item in server.inbox.list()] == ["acme/a/y"]
+
+
 def test_signed_request_reads_only_the_listed_version(server: Server) -> None:
     server.drop("acme/a/x", b"first")
     server.drop("acme/a/y", b"other")

@@ -32,8 +32,8 @@ def test_private_name_takes_no_drop(marker: bytes) -> None:
     assert drop(world, "a", marker)["state"] == "refused"
 
 
-def test_drop_after_a_private_version_must_state_its_visibility() -> None:
-    world = World()
+def test_drop_after_a_private_version_must_state_its_visibility(database: str) -> None:
+    world = World(settings={"database": database})
     world.dataset(name="d")
     world.dataset(name="d", visibility="private")
     assert drop(world, "a")["state"] == "refused"
@@ -41,16 +41,16 @@ def test_drop_after_a_private_version_must_state_its_visibility() -> None:
     assert world.row(assets, drop(world, "b")["id"]).visibility == "organisation"
 
 
-def test_erasure_deletes_only_its_own_files_in_the_inbox() -> None:
-    world = World()
+def test_erasure_deletes_only_its_own_files_in_the_inbox(database: str) -> None:
+    world = World(settings={"database": database})
     first, second = drop(world, "a")["id"], drop(world, "b")["id"]
     world.drop("acme/d/", {"next": b"1"}, None)
     assert "a" in erase(world, first)  # the second version has it too
     assert erase(world, second) == ["next"]
 
 
-def test_erasure_is_complete_when_nothing_can_write_any_more() -> None:
-    world = World()
+def test_erasure_is_complete_when_nothing_can_write_any_more(database: str) -> None:
+    world = World(settings={"database": database})
     asset, complete = drop(world, "a")["id"], sa.select(stages).where(stages.c.stage == ERASURE_COMPLETE)
     erase(world, asset)
     world.settle(sweeps=19)

@@ -10,8 +10,8 @@ from polyshare.catalogue.tables import assets, writes
 from tests.support.world import World
 
 
-def test_training_on_a_rejected_dataset_fails() -> None:
-    world = World()
+def test_training_on_a_rejected_dataset_fails(database: str) -> None:
+    world = World(settings={"database": database})
     dataset = world.dataset()
     world.ledger.poisoned = {uuid.UUID(dataset.id).bytes}
     model = world.model(dataset.id)
