@@ -84,10 +84,13 @@ class Comparison:
 
     def report(self) -> dict[str, Any]:
         """The measures of all rounds so far."""
+        errors = self.errors
+        if "test" in self.answered:  # messages can quote a cell, and generated rows are made from registered ones
+            errors = {side: [": ".join(one.split(": ")[:2]) for one in found] for side, found in errors.items()}
         return {
             "answered": self.answered,
-            "native_refusals": self.errors["native"],
-            "onnx_failures": self.errors["onnx"],
+            "native_refusals": errors["native"],
+            "onnx_failures": errors["onnx"],
             "ratios": self.ratios,
             "stability": self.stability,
             "outputs": [one.report() for one in self.measures.values()],

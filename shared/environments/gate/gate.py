@@ -50,7 +50,7 @@ def gate(file: Path, signature: dict[str, Any], options: dict[str, Any], test: P
         raise Refused(f"opset {options['opset']} was requested, but the model has {found['opset']['ai.onnx']}")
     session = open_session(data)
     known, made, summary = inputs(data, {**signature, "example": options.get("example")}, options.get("rows"), test)
-    _run_once(session, made)
+    _run_once(session, made, is_registered=known.test is not None)
     found["one_sided"] = branches.cover(model, known, made, seed(data))
     found["basis"] = known.basis
     found["canonical_again"] = canonical(model) == data
@@ -99,9 +99,10 @@ def open_session(data: bytes) -> onnxruntime.InferenceSession:
     return session
 
 
-def _run_once(session: onnxruntime.InferenceSession, made: batches.Batches) -> None:
+def _run_once(session: onnxruntime.InferenceSession, made: batches.Batches, *, is_registered: bool) -> None:
     first = made.plan[0]["batch"]
     try:
         session.run(None, feed({one.name: made.arrays[f"{first}/{one.name}"] for one in session.get_inputs()}))
     except Exception as error:
-        raise Refused(f"ONNX Runtime can't run the model on an ordinary input: {str(error)[:2000]}") from error
+        message = str(error).partition("Status Message:")[0] if is_registered else str(error)  # it can quote a cell
+        raise Refused(f"ONNX Runtime can't run the model on an ordinary input: {message[:2000]}") from None

@@ -175,6 +175,10 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         report.warn(f"column {name!r} has categories that differ only in letter case or in a final punctuation mark")
     if any(TOTAL.fullmatch(text) for text in counts):
         report.warn(f"column {name!r} seems to mark rows of totals, which are used like other rows")
+    if not stated and sum(map(len, tables)) >= 20:  # such a text teaches nothing, and the model's readers would see it
+        groups = [group for group in groups if sum(counts[text] for text in group) > 1]
+        if not groups:
+            report.add("left out", f"column {name!r} has texts that never repeat (--param categories={name})")
     groups.sort(key=lambda group: (-sum(counts[text] for text in group), group[0]))
     return [{"column": name, "equals": text} for text in sorted(group[0] for group in groups[:MAX_CATEGORIES])]
 
