@@ -3,8 +3,8 @@
 from polyshare import api
 from polyshare.domain.assets import Kind, check_name
 from polyshare.errors import Conflict
+from polyshare.operations.content import open_content, read
 from polyshare.operations.fetch_asset import document, sign
-from polyshare.operations.mlaas import open_content, read
 from polyshare.transport import tar
 from polyshare.web.function import Answer, Call, Content, Function, Route
 
@@ -22,9 +22,7 @@ def urls(call: Call) -> Answer:
 def triton(call: Call) -> Answer:
     """An ONNX model as a tar archive in Triton's layout, <name>/1/model.onnx, which KServe unpacks."""
     ref, folder = call.path["ref"], f"{check_name(call.path['name'])}/1"
-    row, blobs = open_content(call.ports, call.caller, ref, Kind.MODEL, Kind.IMPORTED_MODEL, Kind.TRANSLATION)
-    if row.revoked is not None:
-        raise Conflict(f"{ref} is revoked ({row.revocation_reason}): use another version")
+    _, blobs = open_content(call.ports, call.caller, ref, Kind.MODEL, Kind.IMPORTED_MODEL, Kind.TRANSLATION)
     files = [(f"{folder}/{entry.path}", entry.size, key) for entry, key in blobs if entry.path.startswith("model.onnx")]
     if not files:
         raise Conflict(f"{ref} has no model.onnx: use its translation")

@@ -1,9 +1,10 @@
 """govern: cancelling, sharing, visibility, aliases, revocation, erasure, attestations, and the audit log."""
 
 from polyshare import api
-from polyshare.operations import aliases, attestations, tokens
+from polyshare.operations import aliases, attestations, recall, tokens
 from polyshare.operations import cancel as cancelling
 from polyshare.operations import govern as operations
+from polyshare.operations.impact import impact as impact_of
 from polyshare.web.function import Answer, Call, Function, Route
 
 
@@ -47,9 +48,14 @@ def cancel(call: Call) -> Answer:
     return Answer(200, api.Governed(cancelling.cancel(call.ports, call.caller, call.path["ref"])))
 
 
+def impact(call: Call) -> Answer:
+    """What revoking or erasing the asset affects: descendants, aliases, and the organisations that fetched them."""
+    return Answer(200, impact_of(call.ports, call.caller, call.path["ref"]))
+
+
 def revoke(call: Call) -> Answer:
     """Mark the asset on the ledger, permanently, as not to be used."""
-    return Answer(200, api.Governed(operations.revoke(call.ports, call.caller, call.path["ref"], call.body)))
+    return Answer(200, recall.revoke(call.ports, call.caller, call.path["ref"], call.body))
 
 
 def attest(call: Call) -> Answer:
@@ -58,8 +64,8 @@ def attest(call: Call) -> Answer:
 
 
 def erase(call: Call) -> Answer:
-    """Permanently delete the asset's files, metadata and salts."""
-    return Answer(200, api.Governed(operations.erase(call.ports, call.caller, call.path["ref"], call.body)))
+    """Permanently delete the files, metadata and salts of the asset and its translations."""
+    return Answer(200, recall.erase(call.ports, call.caller, call.path["ref"], call.body))
 
 
 def create_token(call: Call) -> Answer:
@@ -106,6 +112,7 @@ function = Function(
         Route("POST", "/{ref}/alias", set_alias, {200: api.Aliases}, body=api.SetAlias),
         Route("POST", "/{ref}/unalias", remove_alias, {200: api.Aliases}),
         Route("POST", "/{ref}/cancel", cancel, {200: api.Governed}),
+        Route("GET", "/{ref}/impact", impact, {200: api.Governed}),
         Route("POST", "/{ref}/revoke", revoke, {200: api.Governed}, body=api.Revoke),
         Route("POST", "/{ref}/attest", attest, {200: api.Attestation}, body=api.Attest),
         Route("POST", "/{ref}/erase", erase, {200: api.Governed}, body=api.Erase),

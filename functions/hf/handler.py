@@ -54,6 +54,7 @@ def search(call: Call) -> Answer:
     found = []
     for kind in hub.kinds(call.path["kind"]):
         found += listing(call.ports, call.caller, kind=kind.label, organisation=author, q=words, limit=100).assets
+    found = [one for one in found if not one.revoked and not one.erased]
     named = {f"{one.organisation}/{one.name}": one for one in reversed(found) if one.name and one.address}
     shown = [
         {"id": name, "sha": (one.address or "").removeprefix("0x"), "private": one.visibility != "public", "tags": []}
@@ -150,12 +151,12 @@ def validate_yaml(call: Call) -> Answer:
 def preupload(call: Call) -> Answer:
     """How to send each file: in the commit, or before it to the store."""
     kind, name = _named(call)
-    there = hub_commits.newest(call.ports, call.caller, kind, name).files
+    base = hub_commits.newest(call.ports, call.caller, kind, name)
     files = []
     for file in call.body.files:
         is_large = file.size > LARGEST_FILE or file.path.endswith(_SENT_FIRST)
-        known, mode = there.get(check_path(file.path)), "lfs" if is_large else "regular"
-        oid = known.sha256 if known and mode == "lfs" else None
+        known, mode = base.files.get(check_path(file.path)), "lfs" if is_large else "regular"
+        oid = hub_commits.checked_sha256(base, known) if known and mode == "lfs" else None
         is_hidden = any(part.startswith(".") for part in file.path.split("/"))  # polyshare registers no hidden files
         files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": is_hidden, "oid": oid})
     return Answer(200, _json({"files": files}))

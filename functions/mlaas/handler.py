@@ -10,6 +10,7 @@ from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
 from polyshare.operations import mlaas as operations
 from polyshare.operations import mlaas_api as bodies
+from polyshare.operations.content import archive, open_content, read
 from polyshare.web.function import Answer, Call, Content, Function, Route
 
 
@@ -82,13 +83,13 @@ def verify_contract(call: Call) -> Answer:
 
 
 def _content(call: Call, *kinds: Kind) -> Answer:
-    row, blobs = operations.open_content(call.ports, call.caller, call.path["id"], *kinds)
+    row, blobs = open_content(call.ports, call.caller, call.path["id"], *kinds)
     if len(blobs) == 1:
         entry, key = blobs[0]
-        size, pieces = entry.size, operations.read(call.ports, key, entry.size)
+        size, pieces = entry.size, read(call.ports, key, entry.size)
         kind, name, etag = "application/octet-stream", entry.path.rpartition("/")[2], str(entry.digest)
     else:
-        size, pieces = operations.archive(call.ports, blobs)
+        size, pieces = archive(call.ports, blobs)
         kind, name, etag = "application/x-tar", f"{row.id}.tar", (row.result_root or row.sealed.content_root).hex()
     disposition = f"attachment; filename*=UTF-8''{quote(name, safe='')}"
     return Answer(200, Content(pieces, size, kind, {"etag": f'"{etag}"', "content-disposition": disposition}))

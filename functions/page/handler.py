@@ -12,7 +12,7 @@ from polyshare import api
 from polyshare.domain.assets import Kind, Visibility
 from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError, Unauthenticated
-from polyshare.operations import govern, sign_in
+from polyshare.operations import govern, recall, sign_in
 from polyshare.operations.cancel import cancel as cancel_asset
 from polyshare.operations.fetch_asset import document as document_of
 from polyshare.operations.fetch_asset import note_read, read_file
@@ -67,7 +67,9 @@ def asset(call: Call) -> Answer:
     versions = []
     if status.name:
         versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name).assets
-    translation = next((one for one in made_from_it if one.state == "translated"), None)
+    translation = next(
+        (one for one in made_from_it if one.id == status.translation and one.state == "translated"), None
+    )
     try:
         grants = govern.list_grants(call.ports, call.caller, status.id)
     except (Forbidden, NotFound):
@@ -113,7 +115,7 @@ def file(call: Call) -> Answer:
 
 def try_model(call: Call) -> Answer:
     """Run an ONNX model in the browser."""
-    document = document_of(call.ports, call.caller, call.path["ref"])
+    document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
     rows = encode(trial.trial(call.ports, call.caller, document)).decode()
     values = {"title": _title(document), "id": document.id, "trial": rows}
     return Answer(200, Page("try.html", values, runs_models=True))
@@ -121,7 +123,7 @@ def try_model(call: Call) -> Answer:
 
 def onnx(call: Call) -> Answer:
     """The ONNX file that `try_model` runs."""
-    document = document_of(call.ports, call.caller, call.path["ref"])
+    document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
     path = trial.model_of(document)
     if path is None:
         raise NotFound("it has no ONNX file that a browser can run")
@@ -155,7 +157,9 @@ def verify(call: Call) -> Answer:
 
 def train(call: Call) -> Answer:
     """A form for a training, filled in with the request of an earlier one."""
-    known = dict.fromkeys(("name", "image", "parameters"), "") | {"dataset": call.query.get("dataset", "")}
+    known = dict.fromkeys(("name", "image", "parameters", "visibility"), "") | {
+        "dataset": call.query.get("dataset", "")
+    }
     if like := call.query.get("like"):
         document = document_of(call.ports, call.caller, like)
         request = document.request.request if document.request else {}
@@ -163,6 +167,7 @@ def train(call: Call) -> Answer:
         ids = {relative.address: relative.id for relative in document.lineage}
         known = {
             "name": document.name or "",
+            "visibility": "private" if status_of(call.ports, call.caller, like).visibility == "private" else "",
             "dataset": next((ids[address] or "" for role, address in inputs if role == "dataset"), ""),
             "image": request.get("environment", "").partition("@")[0],
             "parameters": "\n".join(
@@ -179,7 +184,9 @@ def start_training(call: Call) -> Answer:
     """Register a model and train it."""
     form: dict[str, Any] = call.body
     lines = filter(None, map(str.strip, form.get("parameters", "").splitlines()))
-    request = {name: form[name] for name in ("name", "organisation", "dataset", "image") if form.get(name)}
+    request = {
+        name: form[name] for name in ("name", "organisation", "dataset", "image", "visibility") if form.get(name)
+    }
     request |= {"parameters": read_pairs(lines, lambda text: read_parameter(text.strip()))}
     request |= {"gpus": read_parameter(form["gpus"])} if form.get("gpus") else {}
     body = api.decode(encode(request), api.RegisterModel)
@@ -214,7 +221,7 @@ def act(call: Call) -> Answer:
         case "revoke":
             if not form.get("reason", "").strip():
                 raise Invalid("give a reason: it is shown to everybody who uses the asset")
-            govern.revoke(call.ports, call.caller, ref, api.Revoke(reason=form["reason"].strip()))
+            recall.revoke(call.ports, call.caller, ref, api.Revoke(reason=form["reason"].strip()))
         case other:
             raise Invalid(f"unknown action {other[:50]!r}")
     return Answer(303, Redirect(_path(ref)))

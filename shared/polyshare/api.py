@@ -17,7 +17,7 @@ from polyshare.domain.assets import Visibility
 from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.metadata import Field, Metadata, check_fields, verify_field
 from polyshare.domain.tables import table
-from polyshare.errors import Invalid
+from polyshare.errors import Conflict, Invalid
 
 _END = r"$(?!\n)"  # in Python, $ also matches before a final newline
 Hex32 = Annotated[str, Meta(pattern="^[0-9a-f]{64}" + _END)]
@@ -64,14 +64,15 @@ class File(Request, omit_defaults=True):
     """The content of a small file, which then needs no upload (base64 in JSON)."""
 
 
-class Registration(Request):
+class Registration(Request, omit_defaults=True):
     """Fields of all registrations."""
 
     organisation: Organisation | None = None
     """Required for members of several organisations."""
     name: str | None = None
     metadata: Fields = {}
-    visibility: Visibility = Visibility.ORGANISATION
+    visibility: Visibility | None = None
+    """By default private if the previous version is private, and otherwise organisation."""
 
 
 class RegisterDataset(Registration, kw_only=True):
@@ -297,6 +298,11 @@ class Status(Shown, kw_only=True):
     attempt: int | None
     revoked: bool
     erased: bool
+    erasure_complete: bool = False
+    """Whether its bytes, and those of its translations, have left the store."""
+    sources_revoked: bool = False
+    """Whether an asset that it was made from is revoked."""
+    visibility: str | None = None
     stages: list[Stage]
     log_tail: str
     metrics: dict[str, float] = {}
@@ -384,16 +390,44 @@ class Aliases(Struct):
     """Changes of all aliases of a name, newest first."""
 
 
-class Revoke(Request):
+class Revoke(Request, omit_defaults=True):
     reason: Annotated[str, Meta(min_length=1, max_length=1000)]
+    descendants: bool = False
+    """Also revoke all descendants that the caller can govern."""
 
 
 class Erase(Request):
     confirm: Annotated[str, Meta(description="repeat the asset's UUID")]
 
 
-class Governed(Struct):
+class Descendant(Struct, kw_only=True):
+    """An asset that was made from another, in any number of steps."""
+
     id: Id
+    kind: str
+    organisation: Name
+    name: Name | None
+    version: Version | None
+    revoked: bool
+    erased: bool
+    governable: bool
+    """Whether the caller can revoke it."""
+
+
+class Governed(Struct):
+    """An asset, and what its revocation or erasure affects."""
+
+    id: Id
+    descendants: list[Descendant] = []
+    """The first 1,000 that the caller can read or govern."""
+    unlisted: Size = 0
+    """The number of other descendants."""
+    aliases: list[str] = []
+    """Those that point to the asset or a descendant, as org/name@alias."""
+    fetched_by: list[Name] = []
+    """Organisations that read the asset, or a descendant that the caller can govern, while it was not public."""
+    fetched_by_users: list[str] = []
+    """Readers whose organisation is not in the audit log."""
 
 
 class Grant(Struct):
@@ -406,6 +440,10 @@ class Grant(Struct):
 class Grants(Struct):
     visibility: str
     grants: list[Grant]
+    follows: Id | None = None
+    """The model whose readers can read this translation."""
+    wider_translations: dict[Id, str] = {}
+    """Translations that were shared or published on their own, with the readers that this model lacks."""
 
 
 class Audited(Struct):
@@ -675,6 +713,11 @@ class AssetDocument(Shown, kw_only=True):
     attestations: list[Attestation] = []
     proof: LedgerProof | None = None
     """Proves the record, the result and the lineage without a node of the ledger."""
+
+    def refuse_revoked(self, reference: str, advice: str = "use another version") -> None:
+        """Raises errors.Conflict if the asset is revoked."""
+        if self.revoked is not None:
+            raise Conflict(f"{reference} was revoked: {self.revoked.reason}; {advice}")
 
     def to_row(self) -> dict[str, Any]:
         from polyshare.domain.metadata import Metadata

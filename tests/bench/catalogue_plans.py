@@ -28,6 +28,7 @@ from polyshare.domain.manifest import Entry, Manifest
 from polyshare.operations import anchor, sweep, uploads
 from polyshare.operations.access import find
 from polyshare.operations.govern import audit_log
+from polyshare.operations.impact import impact
 from polyshare.operations.lineage import lineage, listing
 from polyshare.operations.register import freeze
 from polyshare.operations.status import status
@@ -50,7 +51,7 @@ _UUID = _uuid("i::bigint")
 _FILL = f"""
 INSERT INTO assets (id, kind, organisation, owner, name, version, visibility, state, created, fields, salt,
     content_root, metadata, record, address, request, outcome, result_root, anchored, result_anchored, journalled)
-SELECT {_UUID}, CASE WHEN i % 3 = 0 THEN 2 ELSE 1 END, {_ORGANISATION}, 'user' || i % 50,
+SELECT {_UUID}, CASE WHEN i % 3 = 0 THEN 2 WHEN i % 6 = 4 THEN 4 ELSE 1 END, {_ORGANISATION}, 'user' || i % 50,
     'name' || i / 7, i % 7 + 1,
     CASE WHEN i % 10 = 4 THEN 'public' WHEN i % 10 = 2 THEN 'private' ELSE 'organisation' END,
     CASE WHEN i % 3 = 0 THEN 'trained' ELSE 'registered' END, 1.7e9 + i, '{{"rows": 10}}', sha256(i::text::bytea),
@@ -68,6 +69,7 @@ INSERT INTO files SELECT a.id, 'content', 0, 'data.csv', 1000 + i % 5000,
 FROM (SELECT row_number() OVER () AS i, id, organisation FROM assets) a;
 INSERT INTO parents SELECT {_UUID}, 0, {_uuid("(i - 1)::bigint")}, 'dataset'
 FROM generate_series(3, :n, 3) i;
+INSERT INTO parents SELECT {_UUID}, 0, {_uuid("(i - 1)::bigint")}, 'model' FROM generate_series(4, :n, 6) i;
 INSERT INTO stages (asset, stage, at) SELECT {_UUID}, s, 1.7e9 + i
 FROM generate_series(1, :n) i, unnest(ARRAY['uploading', 'registered', 'anchored']) s;
 INSERT INTO writes (asset, action, entry, after, state, transaction, created)
@@ -170,6 +172,7 @@ def questions(world: World) -> dict[str, Callable[[], object]]:
         "listing, by content root": lambda: listing(ports, big, content_root=some.content_root),
         "listing, text in the name": lambda: listing(ports, big, q="ame77"),
         "lineage": lambda: lineage(ports, big, some.id),
+        "impact": lambda: impact(ports, big, some.id),
         "blobs already there": read(lambda c: uploads.reusable(c, ports, big, "big", Manifest(tuple(entries)))),
         "freeze: next version of a name": lambda: freeze(ports, begun, [], Contents(bytes(32), 0, 0), {}),
         "anchor: what is pending": read(lambda c: list(anchor._ready(c))),

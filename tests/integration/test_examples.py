@@ -49,14 +49,14 @@ def test_readme_commands_work_in_order(machine: Machine) -> None:
     shell = [
         text for language, text in blocks if language == "sh" and not re.match(r"make setup|polyshare (up|down)", text)
     ]
-    assert "6 proven" in run(machine, "sh", "-euc", "".join(shell))
+    assert "7 proven" in run(machine, "sh", "-euc", "".join(shell))
     for language, text in blocks:
         if language == "python":
             run(machine, "python", "-c", text)
 
 
 @pytest.mark.parametrize(
-    ("program", "verdict"), [("sh quickstart.sh", "6 proven"), ("python quickstart.py", "bytes: verified")]
+    ("program", "verdict"), [("sh quickstart.sh", "7 proven"), ("python quickstart.py", "bytes: verified")]
 )
 def test_a_quickstart_ends_with_a_verified_model(machine: Machine, program: str, verdict: str) -> None:
     assert verdict in run(machine, *program.split(), folder="examples")

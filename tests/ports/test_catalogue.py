@@ -25,12 +25,12 @@ from polyshare.catalogue.tables import outbox as outbox_rows
 from polyshare.domain.manifest import Manifest
 from polyshare.errors import Conflict, Forbidden, PolyshareError, Unavailable
 from polyshare.operations import inbox, journal, rebuild
-from polyshare.operations.access import readable
 from polyshare.operations.anchor import anchor
 from polyshare.operations.attempts import start
 from polyshare.operations.govern import audit_log
 from polyshare.operations.lineage import listing
 from polyshare.operations.register import freeze
+from polyshare.operations.rule import readable
 from polyshare.operations.status import status
 from polyshare.operations.uploads import Wanted, check_contents, collect, sign_parts
 from polyshare.ports import Bucket

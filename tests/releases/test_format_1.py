@@ -148,7 +148,8 @@ def check_assets(registry: Embedded, before: Before) -> None:
             assert me.status(ids[name]).finished
             with pytest.raises(Erased):
                 me.document(ids[name])
-        assert {name: to_builtins(me.grants(id)) for name, id in ids.items()} == before["grants"]
+        for name, id in ids.items():
+            assert to_builtins(me.grants(id)).items() >= before["grants"][name].items()
         assert {asset.id for asset in partner.list().assets} == {ids["public"], ids["shared"]}
         with pytest.raises(NotFound):
             partner.document(before["documents"]["private"]["address"])

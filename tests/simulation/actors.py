@@ -11,12 +11,13 @@ import sqlalchemy as sa
 
 from polyshare.api import Registered, Uploading
 from polyshare.catalogue.tables import assets, files
-from polyshare.domain.assets import Caller, Visibility
+from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import digest_bytes
 from polyshare.errors import Conflict, PolyshareError, Unavailable
 from polyshare.events import INBOX_CHANGED, Event
 from polyshare.ports import Bucket, Signed
 from tests.simulation.cluster import Cluster, NoAnswer
+from tests.support.rule import Facts
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, IMAGE, Files
 
 CONTENTS = tuple(b"%d,%d\n" % (n, n * n) for n in range(6))  # few, so that assets share bytes
@@ -47,18 +48,15 @@ class KnownAsset:
 
     def may_read(self, caller: Caller) -> set[bool]:
         """Whether a caller may read the asset; both values if that is uncertain."""
-        if caller.subject == self.owner.subject:
-            return {True}
-        answers = {True} if any(True in self.grants.get(o, ()) for o in caller.organisations) else {False}
-        if any(self.grants.get(o) == {True} for o in caller.organisations):
-            return {True}
-        if True in answers:
-            answers.add(False)
-        of = {
-            v == Visibility.PUBLIC or (v == "organisation" and self.organisation in caller.organisations)
-            for v in self.visibility
+        shared = {True} if any(self.grants.get(o) == {True} for o in caller.organisations) else {False}
+        shared |= {True for o in caller.organisations if True in self.grants.get(o, ())}
+        return {
+            Facts(self.owner.subject, self.organisation, visibility, set(caller.organisations) if one else set()).reads(
+                caller
+            )
+            for visibility in self.visibility
+            for one in shared
         }
-        return {a or b for a in answers for b in of}
 
 
 @dataclass
@@ -144,7 +142,7 @@ class Client:
 
     def _translate(self) -> None:
         models = [m for m in self._client_records.assets.values() if m.kind in ("model", "imported_model")]
-        models = [m for m in models if self._organisation == m.organisation]
+        models = [m for m in models if self._organisation in (m.organisation, *m.grants)]
         if not models:
             return
         model = self._random.choice(models)

@@ -28,7 +28,7 @@ from polyshare.events import Event
 from polyshare.jobs.fake import FakeRunner
 from polyshare.jobs.job import Job
 from polyshare.ledger.record import Record, asset_address, trust_root
-from polyshare.operations import anchor, govern, inbox, journal, register, results, uploads
+from polyshare.operations import anchor, erasure, inbox, journal, register, results, uploads
 from polyshare.ports import Bucket
 from tests.simulation.cluster import Cluster
 
@@ -253,7 +253,7 @@ def event_deleted_before_delivery(cluster: Cluster) -> AbstractContextManager[No
 def shared_blobs_erased(cluster: Cluster) -> AbstractContextManager[None]:
     """Erasing an asset deletes all its blobs, including those shared with other assets."""
     cluster.wanted = ("_register_dataset", "_erase")
-    right = govern.finish_erasing
+    right = erasure.finish_erasing
 
     def wrong(ports: Ports, asset: str) -> None:
         with ports.catalogue.reading() as connection:

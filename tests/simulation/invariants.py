@@ -30,6 +30,7 @@ from polyshare.jobs.fake import perform
 from polyshare.ledger.record import COMPLETED, Record, result_digest, revocation_digest
 from polyshare.operations.access import find
 from polyshare.operations.attestations import attestations_of
+from polyshare.operations.recall import LEFT_BEHIND
 from polyshare.ports import Bucket
 from polyshare.verify.attestations import digest
 from tests.simulation.actors import ClientRecords
@@ -56,6 +57,7 @@ def pending_work(connection: sa.Connection) -> list[str]:
         "jobs": sa.select(jobs.c.action + " " + jobs.c.state).where(jobs.c.state.not_in(("done", "failed"))),
         "assets": sa.select(assets.c.state).where(assets.c.state.in_((State.UPLOADING, State.REGISTERING))),
         "erasures": sa.select(assets.c.id).where(assets.c.erase_again.is_not(None)),
+        "translations of erased models": LEFT_BEHIND,
         "uploads": sa.select(uploads.c.id).where(~uploads.c.closed),
     }
     found = {what: list(connection.scalars(query)) for what, query in left.items()}
@@ -282,12 +284,12 @@ class Checked:
     def _erasures(self) -> Iterator[str]:
         used = {f.key for i, held in self.files.items() for f in held if self.rows[i].erased is None}
         used |= {f"{key}.parts" for key in used}
-        for known in self.client_records.assets.values():
-            row = self.rows.get(known.id)
-            if row is None:
+        for row in self.registered.values():
+            known = self.client_records.assets.get(self.leader(row.id))
+            if known is None:
                 continue
             if known.erased and row.erased is None:
-                yield f"{known.id} was erased and is back"
+                yield f"{row.id} was erased and is back"
             if row.erased is not None and not known.erasing:
                 yield f"{known.id} was erased, and nobody asked for it"
         for row in self.registered.values():
@@ -304,19 +306,26 @@ class Checked:
     def access(self) -> Iterator[str]:
         now = self.cluster.clock.now()
         with self.cluster.database.catalogue.reading() as connection:
-            for known in self.client_records.assets.values():
-                row = self.rows.get(known.id)
-                if row is None or row.erased is not None or known.kind == "translation":
-                    continue
-                for caller in EVERYBODY:
+            for asset in self.registered:
+                leader = self.rows.get(self.leader(asset))
+                known = leader and self.client_records.assets.get(leader.id)
+                for caller in EVERYBODY if known else ():
+                    who = caller.subject or "anybody"
                     try:
-                        find(connection, caller, known.id, now)
-                        can = True
+                        found = find(connection, caller, asset, now)
                     except PolyshareError:
-                        can = False
-                    if can not in known.may_read(caller):
-                        who = caller.subject or "anybody"
-                        yield f"{who} {'can' if can else 'can not'} read {known.id}, against what was acknowledged"
+                        found = None
+                    if leader.erased is None and (found is not None) not in known.may_read(caller):
+                        yield f"{who} {'can' if found else 'can not'} read {asset}, against what was acknowledged"
+                    if found and (bool(found.revoked), bool(found.erased)) != (
+                        bool(leader.revoked),
+                        bool(leader.erased),
+                    ):
+                        yield f"{asset} is not revoked and erased as {leader.id} is"
+
+    def leader(self, asset: str) -> str:
+        """The model of a translation; any other asset itself."""
+        return self.parents[asset][0].parent if self.rows[asset].kind == Kind.TRANSLATION else asset
 
     def _nonces(self) -> Iterator[str]:
         used: dict[int, set[bytes]] = defaultdict(set)
@@ -355,7 +364,7 @@ class Checked:
                 of_model[self.parents[row.id][0].parent].append(row)
         for model, translations in of_model.items():
             alive = [t for t in translations if t.state == State.TRANSLATED and not t.erased and not t.revoked]
-            if len(alive) > 1:
+            if len(alive) > len({(t.fields.get("requested_by"), *t.request["inputs"]) for t in alive}):
                 yield f"{model} has {len(alive)} translations that are the same"
         tried = {stage.asset for stage in self.stages if stage.stage in ("not translated", "translation registered")}
         tried |= set(of_model)

@@ -62,9 +62,9 @@ def test_statements_need_read_access() -> None:
     with pytest.raises(NotFound):
         it.listed(CAROL)
     it.world.govern("share", it.model, {"organisation": "other"})
-    assert it.listed(CAROL) == []
-    it.world.govern("share", it.id, {"organisation": "other"})
     assert len(it.listed(CAROL)) == 1
+    it.world.govern("visibility", it.id, {"visibility": "private"})
+    assert it.listed(CAROL) == []
 
 
 @pytest.mark.parametrize(

@@ -144,8 +144,8 @@ def test_repeated_translation_request_returns_the_same_asset(world: World) -> No
 def test_translation_that_the_caller_cannot_read_is_not_returned(world: World) -> None:
     model = world.imported(metadata={"framework": "sklearn"}, visibility="private")
     first = world.post("translate", "/", {"model": model.id}, ALICE)
-    for organisation in ("acme", "other"):
-        world.govern("share", model.id, {"organisation": organisation})
+    world.govern("visibility", first.id, {"visibility": "private"})
+    world.govern("visibility", model.id, {"visibility": "public"})
     with pytest.raises(Forbidden, match="role publisher in acme"):
         world.post("translate", "/", {"model": model.id}, CAROL)
     second = world.post("translate", "/", {"model": model.id}, BOB)
@@ -497,7 +497,7 @@ def test_translation_fails_if_its_model_was_erased_and_the_result_lost(world: Wo
     world.settle(sweeps=2)
     row = world.row(assets, translation.id)
     assert row.state == "failed"
-    assert "erased" in row.reason
+    assert row.erased is not None
 
 
 def test_job_fails_if_its_dataset_was_erased(world: World) -> None:

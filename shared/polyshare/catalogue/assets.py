@@ -16,7 +16,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain import decoding
-from polyshare.domain.assets import Kind, State, Visibility
+from polyshare.domain.assets import Access, Kind, State, Visibility
 
 _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.UPLOADING: (),
@@ -28,6 +28,12 @@ _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.TRAINED: (State.PUBLISHING,),
     State.TRANSLATED: (State.PUBLISHING,),
     State.FAILED: (State.UPLOADING, State.PUBLISHING),  # an expired upload; a failed job
+}
+
+ERASED_COLUMNS: Mapping[str, Any] = {
+    "fields": {},
+    **dict.fromkeys(("metadata", "salt", "content_root", "reason")),
+    **dict.fromkeys(("result_salt", "result_root", "result_metadata", "run")),
 }
 
 
@@ -85,6 +91,7 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
     erased: float | None = None
     erase_again: float | None = None
     journalled: int = 0
+    access: Access | None = None
 
     @property
     def sealed(self) -> Sealed:

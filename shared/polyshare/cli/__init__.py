@@ -64,8 +64,8 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "unshare": ("cli.govern:unshare", "end that"),
         "grants": ("cli.govern:grants", "list the organisations that can read an asset"),
         "alias": ("cli.aliases:alias", "name a version, such as production; aliases can be moved"),
-        "revoke": ("cli.govern:revoke", "warn everyone, permanently, not to use an asset"),
-        "erase": ("cli.govern:erase", "delete the files of an asset permanently"),
+        "revoke": ("cli.recall:revoke", "warn everyone, permanently, not to use an asset"),
+        "erase": ("cli.recall:erase", "delete the files of an asset permanently"),
         "audit": ("cli.govern:audit", "show the audit log"),
     },
     "Operate": {

@@ -70,9 +70,9 @@ def print_lineage(relatives: Sequence[Relative], address: str) -> None:
 
 def describe(relative: Relative) -> str:
     """One line about an ancestor or descendant."""
-    if relative.withheld:
-        return f"{relative.kind.replace('_', ' ')} {relative.address}  (you can't read it)"
-    name = label(relative.organisation, relative.name, relative.version, relative.id or relative.address)
     revoked = style("  REVOKED", fg="red", bold=True) if relative.revoked else ""
+    if relative.withheld:
+        return f"{relative.kind.replace('_', ' ')} {relative.address}  (you can't read it){revoked}"
+    name = label(relative.organisation, relative.name, relative.version, relative.id or relative.address)
     state = f"  {relative.state}" if relative.state == "failed" else ""
     return f"{relative.kind.replace('_', ' ')} {style(name, bold=True)}  {relative.address}{state}{revoked}"

@@ -174,8 +174,10 @@ def _print(found: Status) -> None:
 def _print_outcome(found: Status) -> None:
     if found.revoked:
         echo(style("REVOKED", fg="red", bold=True) + f": polyshare show {found.id}")
+    elif found.sources_revoked:
+        echo(style("made from a REVOKED asset", fg="red", bold=True) + f": polyshare lineage {found.id}")
     if found.erased:
-        echo("its files were erased")
+        echo(f"its files were erased; the erasure is {'complete' if found.erasure_complete else 'not complete yet'}")
     if found.state == "failed":
         echo(f"{style('failed', fg='red', bold=True)}: {found.reason}")
     if _metrics(found) and not found.finished:

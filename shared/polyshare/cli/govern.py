@@ -1,4 +1,4 @@
-"""share, unshare, visibility, grants, revoke, erase, audit."""
+"""share, unshare, visibility, grants, cancel, audit."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from polyshare.api import Grants
 from polyshare.cli.output import Output, echo, fields, following, next_page, style, table, when, with_json
 from polyshare.cli.units import read_seconds
 from polyshare.domain.assets import Visibility
-from polyshare.errors import Conflict, printable
 
 
 @click.command()
@@ -71,39 +70,6 @@ def cancel(out: Output, ref: str) -> None:
 
 
 @click.command()
-@click.argument("ref")
-@click.option("--reason", required=True, help="Shown to everyone who fetches or verifies the asset.")
-@with_json
-def revoke(out: Output, ref: str, reason: str) -> None:
-    """Mark an asset on the ledger as not to be used. This can't be undone."""
-    with out.client() as client:
-        found = client.revoke(ref, reason)
-
-    def print_text() -> None:
-        echo(f"{style('revoked', fg='red', bold=True)} {ref}: {reason}")
-        following(f"polyshare show {found.id}")
-
-    out.answer(found, print_text)
-
-
-@click.command()
-@click.argument("ref")
-@click.option("--yes", metavar="UUID", help="Confirm with the asset's UUID instead of a prompt.")
-@with_json
-def erase(out: Output, ref: str, yes: str | None) -> None:
-    """Delete an asset's files and metadata permanently. Only an unreadable record stays on the ledger."""
-    with out.client() as client:
-        if yes is None:
-            found = client.status(ref)
-            try:
-                yes = click.prompt(f"This can't be undone. Type {found.id} to erase {printable(ref)}", err=True)
-            except click.Abort as error:
-                raise Conflict(f"nothing was erased: confirm with --yes {found.id}") from error
-        answer = client.erase(ref, confirm=yes)
-    out.answer(answer, lambda: echo(f"{style('erased', fg='red', bold=True)} {answer.id}"))
-
-
-@click.command()
 @click.option("--organisation", metavar="ORG", help="Organisation.  [default: your own]")
 @click.option("--asset", metavar="REF", help="Only this asset.")
 @click.option("--cursor", help="Next page: the cursor printed after the previous one.")
@@ -126,13 +92,16 @@ def audit(out: Output, organisation: str | None, asset: str | None, cursor: str 
 
 
 def _print(found: Grants) -> None:
-    fields([("visibility", found.visibility)])
+    fields([("visibility", found.visibility), ("has the readers of", found.follows)])
     if found.grants:
         rows = [
             (g.organisation, g.by, when(g.at), when(g.expires) if g.expires is not None else "never")
             for g in found.grants
         ]
         table(["SHARED WITH", "BY", "SINCE", "UNTIL"], rows)
+    for translation, readers in found.wider_translations.items():
+        echo(style(f"its translation {translation} is also readable by {readers}", fg="yellow"))
+        following(f"polyshare grants {translation}")
 
 
 def _moment(text: str | None) -> float | None:

@@ -94,6 +94,7 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
     metavar="FILE",
     help="Save the outputs as a table (.csv) or as arrays (.npz).",
 )
+@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
 @with_json
 @_on_hardware
 def run(
@@ -102,6 +103,7 @@ def run(
     inputs: tuple[str, ...],
     parameters: tuple[str, ...],
     output: Path | None,
+    allow_revoked: bool,
     target: Target,
     limits: Limits,
 ) -> None:
@@ -121,7 +123,7 @@ def run(
     if output is not None and output.suffix.lower() in (".tsv", ".xlsx", ".parquet", ".json", ".jsonl"):
         out.note(f"{output} gets arrays in the format .npz: name a .csv file for a table")
     stated = {name.strip(): value for name, _, value in (text.partition("=") for text in parameters)}
-    with _onnx(out, model) as path, out.steps() as report:
+    with _onnx(out, model, allow_revoked) as path, out.steps() as report:
         cache = Layout.find().environments
         ran = run_model(
             path, files, target, cache=cache, output=output, parameters=stated, limits=limits, progress=report
@@ -196,7 +198,7 @@ def _dataset_of(translation: AssetDocument) -> str | None:
 
 
 @contextmanager
-def _onnx(out: Output, model: str) -> Iterator[Path]:
+def _onnx(out: Output, model: str, allow_revoked: bool) -> Iterator[Path]:
     """The path of an ONNX file. An asset is fetched and verified first."""
     if Path(model).is_file():
         yield Path(model)
@@ -205,7 +207,11 @@ def _onnx(out: Output, model: str) -> Iterator[Path]:
         raise Invalid(f"{model} does not exist")
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
         document = _translation_of(client, model)
-        client.fetch(document, Path(folder), progress=out.progress)
+        fetched = client.fetch(document, Path(folder), progress=out.progress)
+        if not allow_revoked:
+            (fetched.document or document).refuse_revoked(model, "use another version, or --allow-revoked")
+        if fetched.revoked_sources:
+            out.note(f"warning: {model} was made from a revoked source: {', '.join(fetched.revoked_sources)}")
         yield Path(folder) / _onnx_files(document)[0]
 
 

@@ -40,9 +40,8 @@ _SIGN = click.option(
 _VISIBILITY = click.option(
     "--visibility",
     type=click.Choice([v.value for v in Visibility]),
-    default="organisation",
-    show_default=True,
-    help="Who can read it.",
+    callback=lambda _context, _option, value: value and Visibility(value),
+    help="Who can read it.  [default: private if it continues a private asset, otherwise organisation]",
 )
 
 
@@ -66,7 +65,7 @@ def add_dataset(
     name: str | None,
     organisation: str | None,
     metadata: tuple[str, ...],
-    visibility: str,
+    visibility: Visibility | None,
     sign: Path | None,
     split: str | None,
 ) -> None:
@@ -82,7 +81,7 @@ def add_dataset(
             name=name,
             organisation=organisation,
             metadata=values,
-            visibility=Visibility(visibility),
+            visibility=visibility,
             split=split,
             sign=sign,
             progress=out.progress,
@@ -143,7 +142,7 @@ def add_model(
     name: str | None,
     organisation: str | None,
     metadata: tuple[str, ...],
-    visibility: str,
+    visibility: Visibility | None,
     sign: Path | None,
     limit: str | None,
     memory: str | None,
@@ -170,7 +169,7 @@ def add_model(
             name=name,
             organisation=organisation,
             metadata=values,
-            visibility=Visibility(visibility),
+            visibility=visibility,
             seconds=seconds,
             memory=size(memory),
             disk=size(disk, "--disk"),
@@ -210,7 +209,7 @@ def import_model(
     name: str | None,
     organisation: str | None,
     metadata: tuple[str, ...],
-    visibility: str,
+    visibility: Visibility | None,
     sign: Path | None,
 ) -> None:
     """Register a model that was trained elsewhere. It is always labelled as imported.
@@ -223,7 +222,7 @@ def import_model(
         "name": name,
         "organisation": organisation,
         "metadata": pairs(metadata, "--meta"),
-        "visibility": Visibility(visibility),
+        "visibility": visibility,
         "sign": sign,
         "progress": out.progress,
     }

@@ -92,6 +92,7 @@ class AsyncClient:
     set_alias = _awaitable(Client.set_alias)
     remove_alias = _awaitable(Client.remove_alias)
     cancel = _awaitable(Client.cancel)
+    impact = _awaitable(Client.impact)
     revoke = _awaitable(Client.revoke)
     erase = _awaitable(Client.erase)
     audit = _awaitable(Client.audit)

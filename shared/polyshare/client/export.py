@@ -17,6 +17,7 @@ from typing import Any
 from urllib.parse import quote
 
 import rfc8785
+import yaml
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.client import Client
@@ -64,6 +65,8 @@ def manifest(client: Client, ref: str) -> str:
     """A manifest of KServe that serves a model's ONNX translation."""
     document, name = _translated(client, ref)
     short = re.sub("[^a-z0-9-]", "-", name)
+    short = ("" if short[0].isalpha() else "model-") + short  # KServe's names begin with a letter
+    quoted = short if yaml.safe_load(short) == short and len(short) > 1 else f'"{short}"'  # such as no, null or y
     url = f"{function_url(client.profile.url, 'fetch_asset').rstrip('/')}/{document.id}/triton/{short}.tar"
     return f"""\
 # The model on the ledger: {document.address}
@@ -71,7 +74,7 @@ def manifest(client: Client, ref: str) -> str:
 apiVersion: serving.kserve.io/v1beta1
 kind: InferenceService
 metadata:
-  name: {short}
+  name: {quoted}
 spec:
   predictor:
     model:
@@ -235,6 +238,7 @@ def _translated(client: Client, ref: str) -> tuple[AssetDocument, str]:
     document = client.translation(ref) or client.checked_document(ref)
     if document.kind != "translation" or document.result is None:
         raise Conflict(f"{ref} has no ONNX translation: polyshare translate {ref} --wait")
+    document.refuse_revoked(ref)
     model = next((one for one in document.lineage[1:] if one.kind != "dataset"), None)
     return document, (model.name if model else None) or "model"
 

@@ -55,6 +55,7 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
         """The asset's files, checked against the ledger."""
         if reference not in self._assets:
             document = self._client.checked_document(reference)
+            document.refuse_revoked(reference)
             self._assets[reference] = _Files(document, self._client.files(document))
         return self._assets[reference]
 

@@ -33,7 +33,7 @@ from polyshare.client import Client
 from polyshare.domain.assets import COMPLETE, split_path
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
-from polyshare.errors import Conflict, Invalid, PolyshareError
+from polyshare.errors import Invalid, PolyshareError
 from polyshare.verify.document import DOCUMENT
 
 _MLMODEL = "MLmodel"
@@ -107,8 +107,7 @@ class _Loadable:
     def _open(self, document: AssetDocument) -> None:
         self._document = document
         self.sizes = {file.path: file.size for file in self._client.files(document)}
-        if document.revoked:  # according to the ledger, which was asked for the files
-            raise Conflict(f"{self._reference} was revoked: {document.revoked.reason}")
+        document.refuse_revoked(self._reference)  # according to the ledger, which was asked for the files
         onnx = [path for path in self.sizes if path.endswith(".onnx") and "/" not in path]
         self._onnx = onnx[0] if len(onnx) == 1 and _MLMODEL not in self.sizes else ""
 

@@ -48,6 +48,7 @@ class State(enum.StrEnum):
     FAILED = "failed"
 
 
+UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
 COMPLETE = (State.REGISTERED, State.TRAINED, State.TRANSLATED)  # the asset has its files
 
 
@@ -65,6 +66,20 @@ class Visibility(enum.StrEnum):
     PRIVATE = "private"
     ORGANISATION = "organisation"
     PUBLIC = "public"
+
+    def exceeds(self, other: Visibility) -> bool:
+        order = list(Visibility)
+        return order.index(self) > order.index(other)
+
+
+class Access(enum.StrEnum):
+    """The readers of a translation, in addition to its own grants.
+
+    Translations of format 2 have neither value. Their readers need both kinds of access, so an upgrade adds no reader.
+    """
+
+    MODEL = "model"  # the readers of its model
+    OWN = "own"  # its visibility was set on its own
 
 
 class Role(enum.IntEnum):

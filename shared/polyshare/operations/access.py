@@ -1,62 +1,24 @@
-"""Access control. Every operation looks up assets through this module.
+"""Every operation looks up assets here, under the rule of `operations.rule`.
 
 Without read access, an asset appears not to exist: both cases raise the same NotFound.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, find_asset
+from polyshare.catalogue.assets import Asset, find_asset, read_asset
 from polyshare.catalogue.jobs import Job
 from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants
-from polyshare.domain.assets import COMPLETE, Caller, Kind, Reference, Role, State, Visibility, check_name
+from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
-from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
+from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
+from polyshare.operations.rule import BY_READER, governable, granted_to, models_of, reader, standing
 
-UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
-
-
-def readable(caller: Caller, now: float) -> sa.ColumnElement[bool]:
-    """An SQL condition: the caller has read access to the asset."""
-    return _readable(caller.subject, list(caller.organisations), now)
-
-
-def _readable(subject: Any, member: Any, now: Any) -> sa.ColumnElement[bool]:
-    """As `readable`, from values or bind parameters."""
-    granted = (
-        sa.exists()
-        .where(grants.c.asset == assets.c.id, grants.c.organisation.in_(member))
-        .where(sa.or_(grants.c.expires.is_(None), grants.c.expires > now))
-    )
-    mine = sa.and_(assets.c.owner == subject, assets.c.organisation.in_(member))
-    of_organisation = sa.and_(assets.c.visibility == Visibility.ORGANISATION, assets.c.organisation.in_(member))
-    acknowledged = assets.c.state.not_in(UNACKNOWLEDGED)
-    others = sa.or_(assets.c.visibility == Visibility.PUBLIC, of_organisation, granted)
-    return sa.or_(mine, sa.and_(acknowledged, others))
-
-
-def ways_to_read(caller: Caller, now: float) -> list[sa.ColumnElement[bool]]:
-    """`readable` for acknowledged assets, split into conditions that an index can answer in order of time.
-
-    Each readable asset meets at least one of them, so the newest assets overall are among the newest of each.
-    """
-    member = sorted(caller.organisations)
-    shown = assets.c.visibility.in_((Visibility.PUBLIC, Visibility.ORGANISATION))
-    granted = (
-        sa.select(grants.c.asset)
-        .where(grants.c.organisation.in_(member))
-        .where(sa.or_(grants.c.expires.is_(None), grants.c.expires > now))
-    )
-    return [
-        assets.c.visibility == Visibility.PUBLIC,
-        *(sa.and_(assets.c.organisation == name, sa.or_(shown, assets.c.owner == caller.subject)) for name in member),
-        *([assets.c.id.in_(granted)] if member else []),
-    ]
 
 
 def has_address(address: str | sa.BindParameter[str]) -> sa.ColumnElement[bool]:
@@ -91,54 +53,76 @@ _MOVE = (
     .subquery()
 )
 _BY_ALIAS = sa.select(assets).join(_MOVE, _MOVE.c.asset == assets.c.id).where(~_MOVE.c.removed)
-_BY_READER = _readable(
-    sa.bindparam("reader"), sa.bindparam("reader_member", expanding=True), sa.bindparam("reader_now")
-)
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
 _FOR_READER = {
-    named: named.where(_BY_READER)
-    for named in (_BY_ID, _BY_ADDRESS, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST, _UNFINISHED)
+    named: named.where(BY_READER) for named in (_BY_ID, _BY_ADDRESS, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST)
 }
 
 
 def find(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
-    """The referenced asset, if the caller has read access. Raises NotFound or Invalid."""
-    return _find(connection, caller, reference, now, _named(reference))
+    """The referenced asset in its standing, if the caller has read access. Raises NotFound or Invalid."""
+    statements, values = _named(reference)
+    for statement in statements:
+        if found := find_asset(connection, _FOR_READER[statement], values | reader(caller, now)):
+            return standing(connection, caller, [found])[0]
+    raise _not_found(reference)
 
 
-def _find(connection: sa.Connection, caller: Caller, reference: str, now: float, named: _Named) -> Asset:
-    statements, values = named
-    values |= {"reader": caller.subject, "reader_member": list(caller.organisations), "reader_now": now}
-    found = _first(connection, [_FOR_READER[statement] for statement in statements], values)
-    if found is None:
-        raise NotFound(f"there is no asset {reference[:200]!r} that you can read")
-    return found
+def find_content(
+    connection: sa.Connection, caller: Caller, reference: str, now: float, *, allow_revoked: bool
+) -> Asset:
+    """As `find`, for every door to an asset's files or metadata. Raises as `check_content` too."""
+    asset = find(connection, caller, reference, now)
+    check_content(asset, reference, allow_revoked=allow_revoked)
+    return asset
+
+
+def check_content(asset: Asset, reference: str, *, allow_revoked: bool) -> None:
+    """Raises Erased, and Conflict if an asset that `find` returned is revoked or not registered.
+
+    Only a door that shows the revocation, or a user who accepts it, may set `allow_revoked`.
+    """
+    if asset.erased is not None:
+        raise Erased(f"{reference} was erased: its record {asset.address} stays on the ledger, its bytes are gone")
+    if asset.revoked is not None and not allow_revoked:
+        raise Conflict(f"{reference} is revoked ({asset.revocation_reason}): use another version")
+    if asset.state in UNACKNOWLEDGED or asset.record is None:
+        raise Conflict(f"{reference} is {asset.state}: it can be used when it is registered")
 
 
 def find_to_govern(
     connection: sa.Connection, caller: Caller, reference: str, now: float, *, unfinished: bool = False
 ) -> Asset:
-    """The referenced asset, for its owner or an admin of its organisation. Raises NotFound or Forbidden.
+    """The referenced asset as it is stored, if the caller can govern it. Raises NotFound or Forbidden.
 
     With `unfinished`, a plain name means its newest unfinished version or upload, if there is one.
     """
     statements, values = _named(reference)
     if unfinished and statements is _PLAIN:
         statements = (_UNFINISHED, *_PLAIN)
-    found = _first(connection, statements, values)
-    if found is not None and caller.role(found.organisation) == Role.ADMIN:
-        return found
-    found = _find(connection, caller, reference, now, (statements, values))
-    if found.owner != caller.subject or (caller.role(found.organisation) or 0) < Role.PUBLISHER:
-        raise Forbidden(f"only its registrant or an admin of {found.organisation} may do this to {reference}")
-    return found
+    governs = governable(caller, now)
+    for statement in statements:
+        query = statement.add_columns(governs.label("governs")).where(governs | BY_READER)
+        if row := connection.execute(query, values | reader(caller, now)).first():
+            if not row.governs:
+                raise Forbidden(f"only its registrant or an admin of {row.organisation} may do this to {reference}")
+            return read_asset(row)
+    raise _not_found(reference)
 
 
 def requester(job: Job, asset: Asset) -> Caller:
     """The caller who registered a job, from the catalogue. A job has their read access."""
-    return Caller(
-        asset.owner, dict.fromkeys(job.organisations or (), Role.READER) | {asset.organisation: Role.PUBLISHER}
-    )
+    return Caller(asset.owner, dict.fromkeys(job.organisations or [asset.organisation], Role.PUBLISHER))
+
+
+def partner_of(
+    connection: sa.Connection, caller: Caller, asset: Asset, now: float, role: Role = Role.READER
+) -> str | None:
+    """An organisation in which the caller has the role, and with which the asset or its model is shared."""
+    shared = [one.id for one in (asset, *models_of(connection, [asset]).values())]
+    member = [name for name, actual in caller.organisations.items() if actual >= role]
+    first = sa.select(sa.func.min(grants.c.organisation)).where(grants.c.asset.in_(shared), granted_to(member, now))
+    return connection.execute(first).scalar()
 
 
 def organisation_of(caller: Caller, organisation: str | None, *, role: Role = Role.PUBLISHER) -> str:
@@ -185,21 +169,14 @@ def note(
     )
 
 
-def check_kind_of_name(connection: sa.Connection, organisation: str, name: str, kind: Kind) -> None:
-    """Raises Conflict if the name belongs to another kind of asset. Failed registrations don't count."""
-    others = [other for other in Kind if other.noun != kind.noun]
-    registered = sa.or_(assets.c.state != State.FAILED, assets.c.record.is_not(None))
-    same_name = sa.select(assets.c.kind).where(assets.c.organisation == organisation, assets.c.name == name)
-    other = connection.scalar(same_name.where(assets.c.kind.in_(others), registered).limit(1))
-    if other is not None:
-        raise Conflict(f"{organisation}/{name} is the name of a {Kind(other).noun}: give this {kind.noun} another name")
+def note_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float, **detail: Any) -> None:
+    """Write a read to the audit log, with the organisation through which the caller has access."""
+    through = asset.organisation if caller.role(asset.organisation) else partner_of(connection, caller, asset, now)
+    note(connection, caller, "read", asset, now, detail={**detail, "organisation": through})
 
 
-def _first(connection: sa.Connection, statements: Sequence[sa.Select[Any]], values: dict[str, Any]) -> Asset | None:
-    for statement in statements:
-        if (found := find_asset(connection, statement, values)) is not None:
-            return found
-    return None
+def _not_found(reference: str) -> NotFound:
+    return NotFound(f"there is no asset {reference[:200]!r} that you can read")
 
 
 def _named(text: str) -> _Named:

@@ -16,9 +16,10 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import find, note, readable
+from polyshare.operations.access import find, note
 from polyshare.operations.documents import MOVE
 from polyshare.operations.govern import governed
+from polyshare.operations.rule import readable
 
 _MOST_MOVES = 1000
 
@@ -35,7 +36,7 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
             state = "revoked" if asset.revoked is not None else asset.state
             raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
         _move(connection, ports, caller, asset, body.alias, removed=False)
-    return list_aliases(ports, caller, asset.id)
+        return _history(connection, caller, asset, ports.clock.now())
 
 
 def remove_alias(ports: Ports, caller: Caller, reference: str) -> Aliases:
@@ -46,21 +47,24 @@ def remove_alias(ports: Ports, caller: Caller, reference: str) -> Aliases:
     with ports.catalogue.transaction() as connection:
         asset = governed(connection, caller, reference, ports.clock.now())
         _move(connection, ports, caller, asset, alias, removed=True)
-    return list_aliases(ports, caller, asset.id)
+        return _history(connection, caller, asset, ports.clock.now())
 
 
 def list_aliases(ports: Ports, caller: Caller, reference: str) -> Aliases:
     """The alias history of a name, limited to versions readable by the caller. Raises NotFound."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset = find(connection, caller, reference, now)
-        moves = connection.execute(
-            sa.select(aliases, assets.c.version)
-            .join(assets, assets.c.id == aliases.c.asset)
-            .where(aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, readable(caller, now))
-            .order_by(aliases.c.at.desc())
-            .limit(_MOST_MOVES)
-        ).all()
+        return _history(connection, caller, find(connection, caller, reference, now), now)
+
+
+def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> Aliases:
+    moves = connection.execute(
+        sa.select(aliases, assets.c.version)
+        .join(assets, assets.c.id == aliases.c.asset)
+        .where(aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, readable(caller, now))
+        .order_by(aliases.c.at.desc())
+        .limit(_MOST_MOVES)
+    ).all()
     return Aliases(
         [AliasMove(alias=m.alias, asset=m.asset, version=m.version, removed=m.removed, by=m.by, at=m.at) for m in moves]
     )

@@ -20,9 +20,10 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role
 from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid
-from polyshare.operations.access import find, organisation_of, readable
+from polyshare.operations.access import find, organisation_of
 from polyshare.operations.attestations import add, attestable, seal
 from polyshare.operations.jobs import part_digests
+from polyshare.operations.rule import NOT_ERASED, readable
 
 KEY = "conformance"  # of an api.Conformance in a stored attestation
 _PAGE = 100
@@ -58,7 +59,7 @@ def listing(ports: Ports, caller: Caller, reference: str, cursor: str = "") -> C
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, now)
         children = sa.select(assets.c.id).join(parents, parents.c.asset == assets.c.id)
-        children = children.where(parents.c.parent == asset.id, readable(caller, now))
+        children = children.where(parents.c.parent == asset.id, readable(caller, now), NOT_ERASED)
         query = _STORED.where((attestations.c.asset == asset.id) | attestations.c.asset.in_(children), _ID.is_not(None))
         if cursor:
             query = query.where(attestations.c.row < int(cursor))

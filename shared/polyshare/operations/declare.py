@@ -15,16 +15,17 @@ import sqlalchemy as sa
 
 from polyshare.api import MAX_INLINE_BYTES, MAX_INLINE_FILES, File, Registered, Registration, Uploading
 from polyshare.catalogue.jobs import add_job
-from polyshare.catalogue.locks import lock
+from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, idempotency, parents, stages
 from polyshare.context import Ports
 from polyshare.domain import migrated
-from polyshare.domain.assets import Action, Caller, Kind, State, check_name
+from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import hash_bytes
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
-from polyshare.operations.access import check_kind_of_name, organisation_of
+from polyshare.operations.access import organisation_of
+from polyshare.operations.names import admit_version
 from polyshare.operations.register import progress
 from polyshare.operations.reserve import redeem
 from polyshare.operations.uploads import open_upload, reusable
@@ -91,7 +92,9 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
     Raises Invalid, Forbidden, and Conflict if the key was used for a different request.
     """
     registration = declaration.registration
-    organisation = organisation_of(caller, registration.organisation)
+    organisation = registration.organisation
+    if organisation is None or declaration.kind != Kind.TRANSLATION:  # partners can request translations too
+        organisation = organisation_of(caller, organisation)
     name = _name_of(registration.name, organisation)
     check_metadata(registration.metadata)
     now = ports.clock.now()
@@ -103,7 +106,7 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
         "organisation": organisation,
         "owner": caller.subject,
         "name": name,
-        "visibility": registration.visibility,
+        "visibility": registration.visibility or Visibility.ORGANISATION,
         "state": State.UPLOADING,
         "created": now,
         "fields": {**registration.metadata, **declaration.fields},
@@ -127,7 +130,10 @@ def _begin(
         redeem(connection, declaration.reserved)
     if values["name"] is not None:
         lock(connection, f"name {organisation}/{values['name']}")
-        check_kind_of_name(connection, organisation, values["name"], declaration.kind)
+        kind, wanted = declaration.kind, declaration.registration.visibility
+        values["visibility"] = admit_version(connection, caller, organisation, values["name"], kind, wanted, now)
+    if declaration.kind == Kind.TRANSLATION and (model := lock_asset(connection, declaration.parents[0][0])):
+        values |= {"access": Access.MODEL, "visibility": model.visibility}
     for position, (parent, role) in enumerate(declaration.parents):
         connection.execute(parents.insert(), {"asset": asset, "position": position, "parent": parent, "role": role})
     if declaration.job:
@@ -156,7 +162,8 @@ def _claim_key(connection: sa.Connection, entry: Mapping[str, Any]) -> str | Non
 
 
 def _fingerprint(declaration: Declaration, organisation: str) -> bytes:
-    request = msgspec.to_builtins(declaration.registration)
+    request = msgspec.structs.asdict(declaration.registration)
+    request["visibility"] = request["visibility"] or Visibility.ORGANISATION  # as in the keys of format 2
     content = {"files": None, "source": None, "manifest": declaration.manifest.content_root.hex()}
     return sha256(msgspec.json.encode({**request, **content, "kind": declaration.kind, "for": organisation})).digest()
 

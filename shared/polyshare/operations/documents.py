@@ -80,6 +80,7 @@ def _permanent(row: Asset, links: Iterable[Any]) -> dict[str, Any]:
     record, address = row.on_ledger
     return {
         **{name: getattr(row, name) for name in PERMANENT},
+        "access": row.access,
         "record": record.hex(),
         "address": address,
         "parents": [{"parent": link.parent, "role": link.role} for link in links],

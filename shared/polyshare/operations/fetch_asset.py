@@ -24,8 +24,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Visibility
 from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, pack_path
-from polyshare.errors import Conflict, Erased, Invalid, NotFound
-from polyshare.operations.access import UNACKNOWLEDGED, find, note
+from polyshare.errors import Invalid, NotFound
+from polyshare.operations.access import find_content, note_reader
 from polyshare.operations.attestations import attestations_of
 from polyshare.operations.jobs import part_digests
 from polyshare.operations.lineage import ancestry
@@ -38,11 +38,11 @@ _readers: dict[tuple[str, str], float] = {}  # when a caller's reads of an asset
 PARTS = {"main": ("content", "result"), "source": ("source",), "report": ("report",)}
 
 
-def document(ports: Ports, caller: Caller, reference: str) -> AssetDocument:
-    """The document that verifies an asset. Raises NotFound, Erased, and Conflict if it is not registered yet."""
+def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
+    """The document that verifies an asset. Raises as `find_content`."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset = _available(connection, caller, reference, now)
+        asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
         listed = _files(connection, asset.id)
         family = ancestry(connection, caller, asset, now)
         attestations = attestations_of(connection, asset.id)
@@ -85,7 +85,7 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
         raise Invalid(f"unknown part {body.part[:50]!r}; supported: {', '.join(PARTS)}")
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset = _available(connection, caller, reference, now)
+        asset = find_content(connection, caller, reference, now, allow_revoked=True)
         mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(PARTS[body.part]))
         rows = {row.path: row for row in connection.execute(mine.where(files.c.path.in_([*body.paths, LIST])))}
         packed = LIST in rows and not rows.keys() >= set(body.paths)
@@ -97,7 +97,7 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
         raise Invalid(f"{reference} has no file {absent[0][:200]!r} in its part {body.part}")
     if asset.visibility != Visibility.PUBLIC:
         with ports.catalogue.transaction() as connection:
-            note(connection, caller, "read", asset, now, detail={"files": len(body.paths), "part": body.part})
+            note_reader(connection, caller, asset, now, files=len(body.paths), part=body.part)
     store, seconds = ports.store(), ports.settings.url_seconds
     signed = []
     for path in body.paths:
@@ -118,10 +118,10 @@ def note_read(ports: Ports, caller: Caller, asset: str) -> None:
     if _readers.get(reader, 0.0) > now - _HOUR:
         return
     with ports.catalogue.reading() as connection:
-        found = _available(connection, caller, asset, now)
+        found = find_content(connection, caller, asset, now, allow_revoked=True)
     if found.visibility != Visibility.PUBLIC:
         with ports.catalogue.transaction() as connection:
-            note(connection, caller, "read", found, now, detail={"part": "main"})
+            note_reader(connection, caller, found, now, part="main")
     if len(_readers) >= _MOST_READERS:
         _readers.clear()
     _readers[reader] = now
@@ -130,7 +130,7 @@ def note_read(ports: Ports, caller: Caller, asset: str) -> None:
 def read_file(ports: Ports, caller: Caller, reference: str, path: str, *, part: str = "main", limit: int) -> bytes:
     """The first `limit` bytes of a file. Raises NotFound. If it is shown, use `note_read` too."""
     with ports.catalogue.reading() as connection:
-        asset = _available(connection, caller, reference, ports.clock.now())
+        asset = find_content(connection, caller, reference, ports.clock.now(), allow_revoked=True)
         mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(PARTS[part]))
         rows = {row.path: row for row in connection.execute(mine)}
     if path in rows:
@@ -164,15 +164,6 @@ def chain(ports: Ports) -> Chain:
         definitions=dict(root["definitions"]),
         rpc=ports.settings.ledger_public_rpc or ports.settings.ledger_rpc or None,
     )
-
-
-def _available(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
-    asset = find(connection, caller, reference, now)
-    if asset.erased is not None:
-        raise Erased(f"{reference} was erased: its record {asset.address} stays on the ledger, its bytes are gone")
-    if asset.state in UNACKNOWLEDGED or asset.record is None:
-        raise Conflict(f"{reference} is {asset.state}: it can be fetched when it is registered")
-    return asset
 
 
 def _files(connection: sa.Connection, asset: str) -> dict[str, list[sa.Row[Any]]]:

@@ -1,4 +1,4 @@
-"""Governance: sharing, visibility, revocation, erasure. Each change is in the audit log and the journal."""
+"""Sharing and visibility. Each change is in the audit log and the journal."""
 
 from __future__ import annotations
 
@@ -6,21 +6,17 @@ import re
 
 import sqlalchemy as sa
 
-from polyshare import events
-from polyshare.api import Audited, AuditLog, Erase, Grant, Grants, Revoke, SetVisibility, Share, Unshare
-from polyshare.catalogue import outbox, search
+from polyshare.api import Audited, AuditLog, Grant, Grants, SetVisibility, Share, Unshare
 from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import assets, audit, grants, jobs, stages, writes
+from polyshare.catalogue.tables import assets, audit, grants
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Kind, Reference, Role, State, check_name
-from polyshare.domain.migrated import is_address
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Role, State, check_name
 from polyshare.errors import Conflict, Erased, Invalid
-from polyshare.ledger.record import revocation_digest
-from polyshare.operations import attestations, journal
-from polyshare.operations.access import UNACKNOWLEDGED, find_to_govern, note, organisation_of
-from polyshare.operations.erasure import finish_erasing
+from polyshare.operations import journal
+from polyshare.operations.access import find_to_govern, note, organisation_of
+from polyshare.operations.following import pass_on, wider_translations
+from polyshare.operations.rule import models_of, standing
 
 _PAGE = 100
 
@@ -39,7 +35,8 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
         connection.execute(grants.insert().values(asset=asset.id, **values))
         note(connection, caller, "share", asset, now, detail={"with": body.organisation, "expires": body.expires})
         journal.append(connection, ports, asset.id, "share", values)
-        return _grants(connection, asset)
+        pass_on(connection, ports, asset, older=True)
+        return _grants(connection, caller, asset, now)
 
 
 def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Grants:
@@ -52,107 +49,30 @@ def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Gran
             raise Conflict(f"{reference} is not shared with {body.organisation[:64]}")
         note(connection, caller, "unshare", asset, now, detail={"with": body.organisation})
         journal.append(connection, ports, asset.id, "unshare", {"organisation": body.organisation})
-        return _grants(connection, asset)
+        return _grants(connection, caller, asset, now)
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
+    """A translation then keeps this visibility, until it is narrowed to that of its model."""
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = governed(connection, caller, reference, now)
-        connection.execute(assets.update().where(assets.c.id == asset.id).values(visibility=body.visibility))
+        narrows = asset.visibility.exceeds(body.visibility)
+        values: dict[str, str] = {"visibility": body.visibility}
+        if model := models_of(connection, [asset]).get(asset.id):
+            values["access"] = Access.MODEL if narrows and body.visibility == model.visibility else Access.OWN
+        connection.execute(assets.update().where(assets.c.id == asset.id).values(**values))
         note(connection, caller, "visibility", asset, now, detail={"visibility": body.visibility})
-        journal.append(connection, ports, asset.id, "visibility", {"visibility": body.visibility})
+        journal.append(connection, ports, asset.id, "visibility", values)
         asset = get_asset(connection, asset.id)
-        return _grants(connection, asset)
+        pass_on(connection, ports, asset, older=not narrows)
+        return _grants(connection, caller, asset, now)
 
 
 def list_grants(ports: Ports, caller: Caller, reference: str) -> Grants:
+    now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        return _grants(connection, find_to_govern(connection, caller, reference, ports.clock.now()))
-
-
-def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> str:
-    """Mark an asset on the ledger, permanently, as not to be used. Returns its id.
-
-    Idempotent for the same reason; raises Conflict if the asset was revoked for another one.
-    """
-    now = ports.clock.now()
-    with ports.catalogue.transaction() as connection:
-        asset = governed(connection, caller, reference, now)
-        named = Reference.parse(asset.id if is_address(reference) else reference)
-        if named.name and not (named.version or named.alias):  # a retry would revoke the previous version
-            raise Invalid(f"{reference} means its newest usable version: name the version, {reference}@{asset.version}")
-        if asset.revoked is not None:
-            if asset.revocation_reason == body.reason:
-                return asset.id
-            raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
-        at = int(now)
-        connection.execute(
-            assets.update().where(assets.c.id == asset.id).values(revoked=float(at), revocation_reason=body.reason)
-        )
-        note(connection, caller, "revoke", asset, now, detail={"reason": body.reason})
-        connection.execute(stages.insert().values(asset=asset.id, stage="revoked", at=now, detail=body.reason))
-        queue_revocation(connection, ports, asset.id, body.reason, at)
-        journal.append(connection, ports, asset.id, "revoke", {"reason": body.reason, "time": at})
-        outbox.append(connection, events.ASSET_REVOKED, subject=asset.id, ports=ports)
-        return asset.id
-
-
-def queue_revocation(connection: sa.Connection, ports: Ports, asset: str, reason: str, at: int) -> None:
-    """Queue a revocation for the ledger, after the asset itself."""
-    connection.execute(
-        writes.insert().values(
-            asset=asset,
-            action="revoke",
-            entry={"id": asset.replace("-", ""), "digest": revocation_digest(reason, at).hex()},
-            after=[asset],
-            state="pending",
-            created=ports.clock.now(),
-        )
-    )
-
-
-def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> str:
-    """Permanently delete an asset's metadata, salts and files.
-
-    Its record remains on the ledger, but reveals nothing without the salts. Blobs used by other assets are kept. Raises
-    Conflict while its job runs.
-    """
-    now = ports.clock.now()
-    with ports.catalogue.transaction() as connection:
-        asset = _locked(connection, caller, reference, now)
-        if body.confirm != asset.id:
-            raise Invalid(f"erasing can't be undone: set confirm to the asset's UUID, {asset.id}")
-        if asset.erased is None:
-            job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset.id))
-            if asset.state in UNACKNOWLEDGED or (job is not None and not job.is_over):
-                raise Conflict(f"{reference} is {asset.state}: erase it when it is finished")
-            connection.execute(
-                assets.update()
-                .where(assets.c.id == asset.id)
-                .values(
-                    erased=now,
-                    erase_again=now,
-                    fields={},
-                    metadata=None,
-                    salt=None,
-                    content_root=None,
-                    result_salt=None,
-                )
-                .values(result_root=None, result_metadata=None, run=None, reason=None, request=_erased_request(asset))
-            )
-            connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
-            connection.execute(grants.delete().where(grants.c.asset == asset.id))
-            attestations.forget(connection, asset.id)
-            search.forget(connection, asset.id)
-            details = stages.update().where(stages.c.asset == asset.id, stages.c.stage != "revoked")
-            connection.execute(details.values(detail=None))  # such as the reason of a failure
-            connection.execute(stages.insert().values(asset=asset.id, stage="erased", at=now))
-            note(connection, caller, "erase", asset, now)
-            if asset.record is not None:  # a failed upload is not in the journal
-                journal.append(connection, ports, asset.id, "erase", {"time": now})
-    finish_erasing(ports, asset.id)
-    return asset.id
+        return _grants(connection, caller, find_to_govern(connection, caller, reference, now), now)
 
 
 def audit_log(
@@ -176,26 +96,26 @@ def audit_log(
 
 def governed(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
     """Lock and return a registered asset that the caller can govern. Raises Erased, and Conflict if not registered."""
-    asset = _locked(connection, caller, reference, now)
-    if asset.erased is not None:
+    asset = locked(connection, caller, reference, now)
+    if standing(connection, caller, [asset])[0].erased is not None:
         raise Erased(f"{reference} was erased")
     if asset.state in UNACKNOWLEDGED or (asset.record is None and asset.state == State.FAILED):
         raise Conflict(f"{reference} is {asset.state}: it is not registered")
     return asset
 
 
-def _locked(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
+def locked(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
     """Lock and return the referenced asset, if the caller can govern it."""
     asset = find_to_govern(connection, caller, reference, now)
     lock_asset(connection, asset.id)
     return find_to_govern(connection, caller, asset.id, now)
 
 
-def _grants(connection: sa.Connection, asset: Asset) -> Grants:
-    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation))
-    return Grants(asset.visibility, [Grant(row.organisation, row.by, row.at, row.expires) for row in rows])
-
-
-def _erased_request(asset: Asset) -> dict[str, object] | None:
-    """The request of an erased asset: it only shows that there was one."""
-    return {"erased": True} if asset.kind in (Kind.MODEL, Kind.TRANSLATION) else None
+def _grants(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> Grants:
+    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation)).all()
+    return Grants(
+        standing(connection, caller, [asset])[0].visibility,
+        [Grant(row.organisation, row.by, row.at, row.expires) for row in rows],
+        follows=models_of(connection, [asset])[asset.id].id if asset.access == Access.MODEL else None,
+        wider_translations=wider_translations(connection, asset, now),
+    )

@@ -19,7 +19,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Kind, Visibility
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, pack_path
-from polyshare.errors import Invalid, NotFound, TooLarge
+from polyshare.errors import Conflict, Erased, Invalid, NotFound, TooLarge
+from polyshare.operations.access import check_content
 from polyshare.operations.access import find as find_named
 from polyshare.operations.fetch_asset import PARTS
 from polyshare.operations.reserve import is_reserved, looks_like_an_id, reserved_name
@@ -150,9 +151,10 @@ def find(ports: Ports, caller: Caller, kind: str, name: str, revision: str = "ma
         raise NotFound(f"{name[:200]} is not among the {kind}, or has no revision {revision[:100]!r}")
     if is_reserved(found):
         return Repository(found, Contents(found.id))
-    if found.erased is not None or found.revoked is not None:
-        lost = "was erased" if found.erased is not None else f"is revoked ({found.revocation_reason})"
-        raise RevisionNotFound(f"{name}@{found.version} {lost}: use another version")
+    try:
+        check_content(found, f"{name}@{found.version}" if found.version else name, allow_revoked=False)
+    except (Conflict, Erased) as error:
+        raise RevisionNotFound(error.message) from error
     if found.state not in COMPLETE:
         raise RevisionNotFound(f"{name} is {found.state}: it has no files yet")
     return Repository(found, _contents_of(ports, found))

@@ -27,7 +27,8 @@ from polyshare.domain.manifest import LIST, check_path
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.jobs.channels import CODE, channel_files
 from polyshare.operations import job_limits
-from polyshare.operations.access import note, readable, requester
+from polyshare.operations.access import note_reader, requester
+from polyshare.operations.rule import readable, standing
 from polyshare.operations.uploads import Wanted, key_of, parts_key, sign_parts
 from polyshare.ports import Bucket
 
@@ -42,8 +43,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         inputs = [] if row.action is Action.INGEST else readable_inputs(connection, row, asset, ports.clock.now())
         for parent, _ in inputs:
             if parent.visibility != Visibility.PUBLIC:
-                detail = {"job": job, "for": asset.id}
-                note(connection, requester(row, asset), "read", parent, ports.clock.now(), detail=detail)
+                note_reader(connection, requester(row, asset), parent, ports.clock.now(), job=job, **{"for": asset.id})
         channels = channels_of(connection, ports, row, asset)
         estimates = job_limits.estimates(connection, asset.id)
     request = asset.request or {}
@@ -162,12 +162,13 @@ def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: floa
             .order_by(parents.c.position)
         )
     )
-    for parent in linked:
+    inputs = standing(connection, requester(row, asset), [read_asset(link) for link in linked])
+    for parent, link in zip(inputs, linked, strict=True):
         if parent.erased is not None:
             raise Erased(f"{parent.id}, an input of this job, was erased")
-        if not parent.readable:
+        if not link.readable:
             raise Forbidden(f"{asset.owner} can no longer read {parent.id}, an input of this job")
-    return [(read_asset(parent), parent.role) for parent in linked]
+    return [(parent, link.role) for parent, link in zip(inputs, linked, strict=True)]
 
 
 def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, list[dict[str, Any]]]:

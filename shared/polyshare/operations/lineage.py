@@ -1,6 +1,6 @@
 """Search and lineage.
 
-Without read access to a relative, the caller gets only its address and kind, which are public on the ledger.
+Of an unreadable relative, the caller gets only the address, kind and revocation, which are public on the ledger.
 """
 
 from __future__ import annotations
@@ -18,12 +18,13 @@ from polyshare.catalogue import search
 from polyshare.catalogue.assets import Asset, find_assets, read_asset
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Kind, check_name
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name
 from polyshare.domain.conditions import read_conditions
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid
-from polyshare.operations.access import UNACKNOWLEDGED, find, readable, ways_to_read
+from polyshare.operations.access import find
+from polyshare.operations.rule import BY_READER, NOT_ERASED, readable, reader, standing, ways_to_read
 
 MAX_PAGE = 100
 _FEW_NAMES = 500
@@ -47,13 +48,16 @@ def listing(
     sort: str = "",
     show: Sequence[str] = (),
 ) -> Listing:
-    """A page of the assets readable by the caller, newest first. Raises Invalid.
+    """A page of the assets readable by the caller, newest first; erased ones only for their registrant.
 
     `where` has conditions on metadata, such as accuracy>0.9. `sort` is the name of a number: the largest comes first,
     or with the suffix :asc the smallest. Only the first page is sorted. `show` names further fields of the answer.
-    `sha256` is that of a file, in hexadecimal.
+    `sha256` is that of a file, in hexadecimal. Raises Invalid.
     """
     now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
+    is_readable = readable(caller, now)
+    is_search = bool(any(where) or sort or show or sha256 or content_root)
+    is_listed = NOT_ERASED if is_search else NOT_ERASED | (assets.c.owner == caller.subject)
     wanted: list[sa.ColumnElement[bool]] = [assets.c.state.not_in(UNACKNOWLEDGED)]
     if kind:
         if kind.upper() not in Kind.__members__:
@@ -74,7 +78,7 @@ def listing(
         wanted.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
     dialect = ports.catalogue.dialect
     conditions = [condition for text in where for condition in read_conditions(text)]
-    wanted += [search.matches(condition, readable(caller, now), dialect) for condition in conditions]
+    wanted += [search.matches(condition, is_readable, dialect) for condition in conditions]
     by, _, direction = map(str.strip, sort.partition(":"))
     if direction not in ("", "asc", "desc") or (sort and cursor):
         raise Invalid("sort is NAME, NAME:desc or NAME:asc, without a cursor: only the first page is sorted")
@@ -86,14 +90,14 @@ def listing(
         wanted.append(number.is_not(None))
         newest.insert(0, number.asc() if direction == "asc" else number.desc())
     ways = [
-        sa.select(assets.c.id).where(way, *wanted).order_by(*newest).limit(size + 1).subquery()
+        sa.select(assets.c.id).where(way, *wanted, is_readable, is_listed).order_by(*newest).limit(size + 1).subquery()
         for way in ways_to_read(caller, now)
     ]
     ids = sa.union(*(sa.select(way.c.id) for way in ways))
-    query = sa.select(assets).where(assets.c.id.in_(ids), readable(caller, now)).order_by(*newest).limit(size + 1)
+    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*newest).limit(size + 1)
     with ports.catalogue.reading() as connection:
         rows = find_assets(connection, query)
-        page = rows[:size]
+        page = standing(connection, caller, rows[:size])
         models = _translated_models(connection, caller, page, now)
         names = [*(condition.name for condition in conditions), *([by] if by else []), *show]
         fields = search.shown(connection, page, names) if names else {}
@@ -133,7 +137,7 @@ def children(connection: sa.Connection, caller: Caller, asset: str, now: float) 
         .order_by(assets.c.created)
         .limit(_MAX_RELATIVES),
     )
-    return _relatives(connection, [(child, True) for child in below])
+    return _relatives(connection, caller, [(child, True) for child in below])
 
 
 def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> list[Relative]:
@@ -141,10 +145,11 @@ def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float
     seen, found, level = {asset.id}, [(asset, True)], [asset.id]
     for _ in range(_MAX_DEPTH):
         rows = connection.execute(
-            sa.select(assets, readable(caller, now).label("shown"))
+            sa.select(assets, BY_READER.label("shown"))
             .join(parents, parents.c.parent == assets.c.id)
             .where(parents.c.asset.in_(level))
-            .order_by(parents.c.asset, parents.c.position)
+            .order_by(parents.c.asset, parents.c.position),
+            reader(caller, now),
         ).all()
         level = []
         for row in rows:
@@ -156,10 +161,10 @@ def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float
                 level.append(row.id)
         if not level:
             break
-    return _relatives(connection, found)
+    return _relatives(connection, caller, found)
 
 
-def _relatives(connection: sa.Connection, found: Sequence[tuple[Asset, bool]]) -> list[Relative]:
+def _relatives(connection: sa.Connection, caller: Caller, found: Sequence[tuple[Asset, bool]]) -> list[Relative]:
     """Describe assets. The flag is False for those without read access."""
     links: dict[str, list[tuple[str, str]]] = {row.id: [] for row, shown in found if shown}
     for child, address, role in connection.execute(
@@ -169,12 +174,12 @@ def _relatives(connection: sa.Connection, found: Sequence[tuple[Asset, bool]]) -
         .order_by(parents.c.position)
     ):
         links[child].append((address, role))
-    return [_relative(row, links.get(row.id)) for row, _ in found]
+    return [_relative(row, links.get(row.id)) for row in standing(connection, caller, [row for row, _ in found])]
 
 
 def _relative(row: Asset, links: Sequence[tuple[str, str]] | None) -> Relative:
     if links is None:
-        return Relative(address=row.address or "", kind=row.kind.label, withheld=True)
+        return Relative(address=row.address or "", kind=row.kind.label, withheld=True, revoked=row.revoked is not None)
     return Relative(
         address=row.address or "",
         kind=row.kind.label,

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
 from hashlib import sha256
-from itertools import chain
 from typing import Any, BinaryIO
 
 import msgspec
@@ -14,23 +12,23 @@ import sqlalchemy as sa
 
 from polyshare.api import AssetDocument, File, RegisterImportedModel, RegisterModel
 from polyshare.catalogue.assets import Asset, find_asset, find_assets
-from polyshare.catalogue.tables import assets, files, multiparts, uploads
+from polyshare.catalogue.tables import assets, multiparts, uploads
 from polyshare.context import Ports
 from polyshare.domain import decoding
-from polyshare.domain.assets import Caller, Kind, State, Visibility
+from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.hashing import Digest, Hashed, part_count, part_range
-from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack
+from polyshare.domain.manifest import Entry, Manifest, check_path
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
 from polyshare.operations import fetch_asset as fetch
 from polyshare.operations import mlaas_api as mlaas
-from polyshare.operations.access import find, has_address, note, organisation_of, readable
+from polyshare.operations.access import find, has_address, organisation_of
 from polyshare.operations.models import register_imported, register_model
 from polyshare.operations.prove import contract
 from polyshare.operations.register import confirm, uploading
 from polyshare.operations.reserve import details_of, is_reserved, reserve
+from polyshare.operations.rule import readable
 from polyshare.operations.uploads import key_of, sign
 from polyshare.ports import Bucket
-from polyshare.transport import tar
 
 KINDS: dict[mlaas.Type, Kind] = {
     "dataset": Kind.DATASET,
@@ -38,7 +36,6 @@ KINDS: dict[mlaas.Type, Kind] = {
     "model_unverified": Kind.IMPORTED_MODEL,
 }
 _NEWEST = 200  # assets that are compared with the body of a registration
-_PIECE = 8 * 1024 * 1024  # bytes sent at once
 _HASH = re.compile(r"(?:sha256:)?([0-9a-fA-F]{64})")
 
 
@@ -147,6 +144,7 @@ def describe(ports: Ports, caller: Caller, model: str) -> mlaas.ModelDescription
         contract=row.address,
         anchored=row.anchored is not None,
         reason=row.reason,
+        revoked=row.revoked is not None,
         files=[{"path": e.path, "size": e.size, "digest": str(e.digest)} for e in listed],
         metadata=dict(row.fields),
     )
@@ -175,49 +173,6 @@ def _registration(row: Asset, document: AssetDocument | None) -> dict[str, Any]:
         "model_params": mlaas.ModelParameters(developer, row.organisation, image or "", announced),
         "data_params": mlaas.DataParameters(details.get("dataset") or dataset or ""),
     }
-
-
-def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tuple[Asset, list[tuple[Entry, str]]]:
-    """An asset's files with their blob keys. Writes the read to the audit log.
-
-    Raises NotFound, Erased, and Conflict if it has no files yet.
-    """
-    row = _readable(ports, caller, asset, *kinds)
-    document = fetch.document(ports, caller, row.id)
-    entries = {entry.path: entry for entry in _content(document)}
-    part = "result" if row.request is not None else "content"
-    with ports.catalogue.reading() as connection:
-        blobs = connection.execute(
-            sa.select(files).where(files.c.asset == row.id, files.c.part == part).order_by(files.c.position)
-        ).all()
-    if not blobs:
-        raise Conflict(f"{asset} is {row.state}: it has no files" + (f" ({row.reason})" if row.reason else " yet"))
-    if row.visibility != Visibility.PUBLIC:
-        with ports.catalogue.transaction() as connection:
-            detail = {"files": len(blobs), "part": part}
-            note(connection, caller, "read", row, ports.clock.now(), detail=detail)
-    return row, [(entries[item.path], item.key) for item in blobs]
-
-
-def archive(ports: Ports, blobs: Sequence[tuple[Entry, str]]) -> tuple[int, Iterator[bytes]]:
-    """The size and the pieces of a tar archive of an asset's files. Packs are archives too, so they are joined."""
-    packs = [(key, entry.size - len(tar.END)) for entry, key in blobs if is_pack(entry.path)]
-    others = [(entry, key) for entry, key in blobs if entry.path != LIST and not is_pack(entry.path)]
-    joined = (read(ports, key, size) for key, size in packs)
-    rest = tar.pieces((entry.path, entry.size, read(ports, key, entry.size)) for entry, key in others)
-    size = sum(size for _, size in packs) + tar.size_of([(entry.path, entry.size) for entry, _ in others])
-    return size, chain(chain.from_iterable(joined), rest)
-
-
-def read(ports: Ports, key: str, size: int) -> Iterator[bytes]:
-    """The first `size` bytes of a blob, in pieces. Raises NotFound if it is erased meanwhile."""
-    start = 0
-    while start < size:
-        piece = ports.store().get_range(Bucket.BLOBS, key, start, min(_PIECE, size - start))
-        if not piece:
-            raise NotFound(f"the store has fewer than {size} bytes at {key}")
-        start += len(piece)
-        yield piece
 
 
 def contract_of(ports: Ports, caller: Caller, type: str, body: mlaas.FindContract) -> mlaas.ContractFound:
@@ -304,7 +259,7 @@ def verify(ports: Ports, caller: Caller, address: str, res_hash: str, type: str 
     if len(entries) == 1:
         hashes.add(str(entries[0].digest))
     is_equal = wanted in hashes
-    steps = Steps(document, [], trust_root(ports.settings.trust_root))
+    steps = Steps(document, [], trust_root(ports.settings.trust_root), allow_revoked=True)
     if steps.check_document():
         steps.check_ledger(ports.ledger().asset)
     report = Report(address, tuple(steps.checks))

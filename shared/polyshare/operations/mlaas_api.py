@@ -90,6 +90,7 @@ class ModelDescription(Registration, kw_only=True):
     contract: str | None
     anchored: bool
     reason: str | None
+    revoked: bool
     files: list[dict[str, Any]]
     metadata: dict[str, Any]
 

@@ -21,15 +21,17 @@ from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, jobs, parents, stages
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, State
+from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata, check_fields
 from polyshare.errors import Conflict, Erased, Invalid, PolyshareError
 from polyshare.operations import job_limits
-from polyshare.operations.access import UNACKNOWLEDGED, find, readable, requester
+from polyshare.operations.access import check_content, find, organisation_of, partner_of, requester
 from polyshare.operations.declare import Declaration, declare, inline_files, manifest_of
 from polyshare.operations.environments import pin
 from polyshare.operations.register import progress
+from polyshare.operations.rule import readable
+from polyshare.operations.status import PARTNER, is_offered
 from polyshare.settings import Settings
 from polyshare.telemetry.tracing import continue_trace
 
@@ -159,14 +161,18 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             .join(parents, parents.c.asset == assets.c.id)
             .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION)
         ).all()
+        is_publisher = (caller.role(model.organisation) or 0) >= Role.PUBLISHER
+        partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
     for other in others:
         is_usable = other.readable and other.state != State.FAILED and not other.erased and not other.revoked
-        if is_usable and _includes(other.request or {}, request):
+        if is_usable and is_offered(other.fields, caller) and _includes(other.request or {}, request):
             return progress(ports, other.id), False
+    if partner is None:
+        organisation_of(caller, model.organisation)
     linked = [(model.id, "model")]
     if dataset is not None:
         linked.append((dataset.id, "dataset"))
-    registration = Registration(organisation=model.organisation, visibility=model.visibility)
+    registration = Registration(organisation=model.organisation)
     declaration = Declaration(
         Kind.TRANSLATION,
         registration,
@@ -174,7 +180,12 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         linked,
         request,
         job=Action.TRANSLATE,
-        fields={"format": "onnx", "opset": opset, "environment": environment},
+        fields={
+            "format": "onnx",
+            "opset": opset,
+            "environment": environment,
+            **({PARTNER: partner} if partner else {}),
+        },
         # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
         once=f"translate:{model.id}:{environment}:{opset}{body.dtype or ''}:{dataset and dataset.id}:{len(others)}",
     )
@@ -279,11 +290,10 @@ def _parent(
     parent = find(connection, caller, reference, now)
     if kind is not None and parent.kind != kind:
         raise Invalid(f"{reference} is a {parent.kind.noun}, not a {kind.noun}")
-    if parent.erased is not None:
-        raise Erased(f"{reference} was erased: its bytes can't be used any more")
+    check_content(parent, reference, allow_revoked=True)
     if parent.revoked is not None and not allow_revoked:
         raise Conflict(f"{reference} is revoked ({parent.revocation_reason}): use another, or set allow_revoked")
-    if parent.state in (*UNACKNOWLEDGED, State.FAILED):
+    if parent.state == State.FAILED:
         raise Conflict(f"{reference} is {parent.state}: it can be used when it is registered")
     return parent
 

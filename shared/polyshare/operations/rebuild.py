@@ -18,7 +18,7 @@ from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import JobState, add_job
 from polyshare.catalogue.tables import assets, files, grants, idempotency, inbox_drops, parents, stages
 from polyshare.context import Ports
-from polyshare.domain.assets import Action, Kind, State
+from polyshare.domain.assets import Access, Action, Kind, State
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
@@ -27,8 +27,9 @@ from polyshare.ledger.record import COMPLETED, FAILED, result_digest
 from polyshare.operations import aliases, attestations, journal
 from polyshare.operations.declare import DERIVED
 from polyshare.operations.documents import PERMANENT
-from polyshare.operations.govern import queue_revocation
+from polyshare.operations.following import restore_visibilities
 from polyshare.operations.models import was_translated
+from polyshare.operations.recall import forget, queue_revocation
 from polyshare.operations.register import queue_registration
 from polyshare.operations.results import queue_result
 from polyshare.ports import AssetState
@@ -64,6 +65,8 @@ def rebuild(ports: Ports) -> Rebuilt:
         count += 1
         anchored += row.anchored is not None
         requeued += again
+    with ports.catalogue.transaction() as connection:
+        restore_visibilities(connection)
     _translate_again(ports)
     return Rebuilt(count, anchored, requeued, rerun)
 
@@ -93,6 +96,7 @@ def _restore(
     values |= {
         "state": State.QUEUED if is_job and not erased else State.REGISTERED,
         "fields": {},
+        "access": registration.get("access"),
         "record": bytes.fromhex(registration["record"]),
         "address": registration["address"],
         "anchored": now if state.code else None,
@@ -208,7 +212,8 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
             key = (grants.c.asset == asset) & (grants.c.organisation == change["organisation"])
             connection.execute(grants.delete().where(key))
         case "visibility":
-            connection.execute(mine.values(visibility=change["visibility"]))
+            access = change.get("access", Access.OWN) if row.kind == Kind.TRANSLATION else None
+            connection.execute(mine.values(visibility=change["visibility"], access=access))
         case "alias":
             aliases.restore(connection, row, change)
         case "attest":
@@ -216,21 +221,7 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
         case "revoke":
             connection.execute(mine.values(revoked=float(change["time"]), revocation_reason=change["reason"]))
         case "erase":  # sweep completes the erasure
-            connection.execute(
-                mine.values(
-                    erased=change["time"],
-                    erase_again=change["time"],
-                    fields={},
-                    metadata=None,
-                    salt=None,
-                    content_root=None,
-                    result_salt=None,
-                )
-            )
-            attestations.forget(connection, asset)
-            search.forget(connection, asset)
-            connection.execute(mine.values(result_root=None, result_metadata=None, run=None, reason=None))
-            connection.execute(mine.where(assets.c.request.is_not(None)).values(request={"erased": True}))
+            forget(connection, row, change["time"])
 
 
 def _requeue(connection: sa.Connection, ports: Ports, row: Asset) -> int:

@@ -25,16 +25,17 @@ from polyshare.catalogue.assets import Asset, find_asset, get_asset, move_asset
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, files, jobs, stages, uploads, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Kind, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, State
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Erased, NotFound
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
-from polyshare.operations.access import UNACKNOWLEDGED, organisation_of
+from polyshare.operations.access import organisation_of
 from polyshare.operations.card import uploaded_card
 from polyshare.operations.documents import links_of, registration_document
+from polyshare.operations.names import check_still_admitted
 from polyshare.operations.reserve import is_reserved
 from polyshare.operations.uploads import (
     Stored,
@@ -251,6 +252,8 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
     version = None
     if row.name is not None:
         before = last_version(connection, row.organisation, row.name)
+        if before is not None and before.owner != row.owner:
+            check_still_admitted(connection, row.owner, row.organisation, row.name, ports.clock.now())
         if row.supersedes is not None and row.supersedes != (before.id if before else ""):
             raise Conflict(f"{row.organisation}/{row.name} has a newer version by now: start from that one")
         version = before.version + 1 if before else 1

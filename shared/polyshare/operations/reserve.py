@@ -19,7 +19,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict
-from polyshare.operations.access import check_kind_of_name, organisation_of
+from polyshare.operations.access import organisation_of
+from polyshare.operations.names import admit_version
 
 SECONDS = 30 * 86_400.0  # until a reservation expires
 SCHEMA = "polyshare/reserved/1"
@@ -34,11 +35,11 @@ def reserve(
     fields: Mapping[str, Any] = {},
     *,
     name: str | None = None,
-    visibility: Visibility = Visibility.ORGANISATION,
+    visibility: Visibility | None = None,
 ) -> str:
     """Reserve an id for an asset of this kind. `details` are stored for the registration.
 
-    Raises Invalid or Forbidden, and Conflict if the name belongs to another kind of asset.
+    Raises Invalid or Forbidden, and Conflict as `admit_version` does.
     """
     organisation_of(caller, organisation)
     check_fields(fields)
@@ -46,7 +47,7 @@ def reserve(
     with ports.catalogue.transaction() as connection:
         if name is not None:
             lock(connection, f"name {organisation}/{check_name(name)}")
-            check_kind_of_name(connection, organisation, name, kind)
+            visibility = admit_version(connection, caller, organisation, name, kind, visibility, now)
         connection.execute(
             assets.insert().values(
                 id=asset,
@@ -54,7 +55,7 @@ def reserve(
                 organisation=organisation,
                 owner=caller.subject,
                 name=name,
-                visibility=visibility,
+                visibility=visibility or Visibility.ORGANISATION,
                 state=State.UPLOADING,
                 created=now,
                 fields=dict(fields),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 
 import sqlalchemy as sa
 
@@ -14,8 +15,11 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Kind, Role, State
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
-from polyshare.operations.access import find, readable
+from polyshare.operations.access import find
+from polyshare.operations.erasure import ERASURE_COMPLETE, has_stage
+from polyshare.operations.rule import BY_READER, readable, reader, translates
 
+PARTNER = "requested_by"  # field of a translation that another organisation requested
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _ENDS = (*COMPLETE, State.FAILED)
 
@@ -36,13 +40,14 @@ _PLACES = sa.select(
     _QUEUE.c.id, sa.func.row_number().over(order_by=(_QUEUE.c.turn, _QUEUE.c.created, _QUEUE.c.id)).label("place")
 ).subquery()
 _POSITION = sa.select(_PLACES.c.place).where(_PLACES.c.id == sa.bindparam("job"))
-_TRANSLATION = (
-    sa.select(assets.c.id)
-    .join(parents, parents.c.asset == assets.c.id)
-    .where(parents.c.parent == _MINE, assets.c.kind == Kind.TRANSLATION)
+_ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
+_ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
+_REVOKED_SOURCE = sa.select(assets.c.id).where(assets.c.id.in_(_ABOVE.select()), assets.c.revoked.is_not(None)).limit(1)
+_TRANSLATIONS = (
+    sa.select(assets.c.id, assets.c.fields)
+    .where(translates([_MINE]), BY_READER)
     .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
     .order_by(assets.c.created.desc())
-    .limit(1)
 )
 _REJECTED = sa.select(writes.c.row).where(writes.c.asset == _MINE, writes.c.state == "rejected")
 _REPORT = sa.select(files.c.path).where(files.c.asset == _MINE, files.c.part == "report").limit(1)
@@ -55,13 +60,15 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         mine = {"asset": asset.id}
         rows = connection.execute(_STAGES, mine).all()
         job = connection.execute(_JOB, mine).first()
-        translation = connection.scalar(_TRANSLATION, mine)
+        translation = _translation(connection, caller, asset, ports.clock.now())
+        sources_revoked = asset.kind != Kind.DATASET and connection.scalar(_REVOKED_SOURCE, mine) is not None
+        erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         rejected = connection.execute(_REJECTED, mine).first()
         report = connection.execute(_REPORT, mine).first()
         position = None
         if job is not None and job.state == JobState.QUEUED:
             position = connection.scalar(_POSITION, {"job": job.id})
-    log = job.log_tail if job is not None else ""
+    log = job.log_tail if job is not None and asset.erased is None else ""
     newest = [{}, *read_metrics(log[-_NEWEST:])][-1]
     return Status(
         id=asset.id,
@@ -80,6 +87,9 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         attempt=job.attempt if job is not None and job.attempt else None,
         revoked=asset.revoked is not None,
         erased=asset.erased is not None,
+        erasure_complete=erasure_complete,
+        sources_revoked=sources_revoked,
+        visibility=asset.visibility,
         stages=[Stage(row.stage, row.at, row.detail) for row in rows],
         log_tail=log,
         metrics={name: value for name, value in newest.items() if math.isfinite(value)},
@@ -119,6 +129,24 @@ def queue(ports: Ports, caller: Caller) -> Queue:
             for r in rows
         ]
     )
+
+
+def is_offered(fields: Mapping[str, object], caller: Caller) -> bool:
+    """Whether a translation can stand for its model. A partner's choice of options holds only for that partner."""
+    return PARTNER not in fields or fields[PARTNER] in caller.organisations
+
+
+def _translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
+    if model.kind.noun != "model" or model.state not in COMPLETE:
+        return None
+    rows = connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}).all()
+    return next((row.id for row in rows if is_offered(row.fields, caller)), None)
+
+
+def _is_erasure_complete(connection: sa.Connection, asset: Asset) -> bool:
+    complete = has_stage(assets.c.id, ERASURE_COMPLETE)
+    forms = assets.c.id == asset.id, translates([asset.id])
+    return not any(connection.scalar(sa.select(assets.c.id).where(form, ~complete).limit(1)) for form in forms)
 
 
 def _is_finished(asset: Asset) -> bool:

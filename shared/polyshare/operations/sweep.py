@@ -31,6 +31,7 @@ from polyshare.operations import inbox as drops
 from polyshare.operations.attempts import ATTEMPTS, start
 from polyshare.operations.cancel import abandon
 from polyshare.operations.erasure import finish_erasing
+from polyshare.operations.recall import LEFT_BEHIND, erase_translation
 from polyshare.operations.register import acknowledge
 from polyshare.operations.results import fail, finish
 from polyshare.telemetry.port import Silent
@@ -197,6 +198,7 @@ def _finish_erasures(ports: Ports) -> None:
     due = assets.c.erase_again <= ports.clock.now()
     unfinished = sa.select(assets.c.id).where(assets.c.erased.is_not(None), due)  # the index needs `erased`
     _each(ports, _rows(ports, unfinished, assets.c.id), lambda row: finish_erasing(ports, str(row.id)))
+    _each(ports, _rows(ports, LEFT_BEHIND, assets.c.id), lambda row: erase_translation(ports, str(row.id)))
 
 
 def _drop_expired_uploads(ports: Ports) -> None:

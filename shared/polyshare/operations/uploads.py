@@ -32,7 +32,7 @@ from polyshare.domain.hashing import Digest, part_count, part_range
 from polyshare.domain.listing import Contents, Listing
 from polyshare.domain.manifest import LARGEST_PACK, LIST, Entry, Manifest, is_pack
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, PolyshareError, TooLarge
-from polyshare.operations.access import readable
+from polyshare.operations.rule import NOT_ERASED, readable
 from polyshare.ports import Bucket
 from polyshare.transport import packs
 
@@ -410,7 +410,7 @@ def _shared(
         .join(assets, assets.c.id == files.c.asset)
         .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), *below(f"{organisation}/"))
         .where(files.c.parts_root == parts_root)
-        .where(assets.c.organisation == organisation, assets.c.erased.is_(None), readable(caller, now))
+        .where(assets.c.organisation == organisation, NOT_ERASED, readable(caller, now))
         .order_by(files.c.key)
         .limit(1)
     )

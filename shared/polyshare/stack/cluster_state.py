@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from polyshare.errors import Conflict, NotFound, PolyshareError
 from polyshare.jobs.argo.kubernetes import SECRETS, KubernetesApi, Object
 from polyshare.settings import Settings
-from polyshare.stack.doctor import Finding
+from polyshare.stack.doctor import Finding, older_translations
 from polyshare.stack.forward import reach
 
 _OLD_BLOCK = 120.0  # seconds
@@ -45,6 +45,7 @@ def database(seen: Seen) -> Iterator[Finding]:
         try:
             with engine.connect() as connection:
                 found = revision_of(connection)
+                yield from older_translations(connection)
         except sa.exc.DBAPIError as error:
             mend = "check that the server runs, its log, and the password in its Secret"
             yield Finding("database", False, str(error.orig).strip(), mend)

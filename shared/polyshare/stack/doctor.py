@@ -215,10 +215,22 @@ def _database(layout: Layout) -> Iterator[Finding]:
             verdict = "PostgreSQL answers" if is_own else connection.scalar(sa.text("PRAGMA quick_check(1)"))
             yield Finding("database", is_own or verdict == "ok", str(verdict), mend)
             yield from _backlog(connection, layout)
+            yield from older_translations(connection)
     except (SQLAlchemyError, sqlite3.Error) as error:
         yield Finding("database", False, str(error).partition("\n")[0], mend)
     finally:
         engine.dispose()
+
+
+def older_translations(connection: sa.Connection) -> Iterator[Finding]:
+    """Translations for which an upgrade would have had to add readers or delete files."""
+    from polyshare.catalogue.migrate import revision_of
+    from polyshare.catalogue.tables import REVISION
+    from polyshare.operations.following import undecided
+
+    if revision_of(connection) == REVISION:
+        for case, command in undecided(connection, time.time()):
+            yield Finding("translation", False, case, f"if its owner agrees: {command}")
 
 
 def _backlog(connection: sa.Connection, layout: Layout) -> Iterator[Finding]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from dataclasses import replace
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
@@ -16,8 +17,13 @@ if TYPE_CHECKING:
 
 class Connection:
     def __init__(self, profile: Profile | None = None, *, url: str | None = None, token: str = "") -> None:
-        """Pass a profile, or a URL template and a token. The default is the saved profile."""
+        """Pass a profile, or a URL template and a token. The default is the saved profile.
+
+        A token replaces the profile's user.
+        """
         self.profile = profile or (Profile(url, token) if url else Profile.read())
+        if token and token.strip() != self.profile.token:
+            self.profile = replace(self.profile, token=token, organisation=None, renewal={}, path=None)
         authority = self.profile.authority or None
         self._connections = Connections(
             https_only=self.profile.url.startswith("https://"),

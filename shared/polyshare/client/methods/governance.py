@@ -51,9 +51,16 @@ class Governance(Queries):
         """Cancel an upload, a training or a translation."""
         return self._govern(ref, "cancel", api.Governed, None)
 
-    def revoke(self, ref: str, reason: str) -> api.Governed:
-        """Mark an asset on the ledger as not to be used, with a reason. This can't be undone."""
-        return self._govern(ref, "revoke", api.Governed, api.Revoke(reason=reason))
+    def impact(self, ref: str) -> api.Governed:
+        """What revoking or erasing an asset affects: descendants, aliases, and the organisations that fetched them."""
+        return self._endpoint.call("GET", "govern", segment(ref) + "/impact", api.Governed)
+
+    def revoke(self, ref: str, reason: str, *, descendants: bool = False) -> api.Governed:
+        """Mark an asset and its translations on the ledger as not to be used, with a reason. This can't be undone.
+
+        `descendants` also revokes everything made from it that the caller can govern.
+        """
+        return self._govern(ref, "revoke", api.Governed, api.Revoke(reason=reason, descendants=descendants))
 
     def attest(
         self,
@@ -87,7 +94,7 @@ class Governance(Queries):
         return self._endpoint.call("POST", "translate", path, api.Conformance, statement)
 
     def erase(self, ref: str, *, confirm: str) -> api.Governed:
-        """Delete an asset's files and salts permanently. `confirm` repeats its UUID."""
+        """Delete the files and salts of an asset and its translations permanently. `confirm` repeats its UUID."""
         return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm))
 
     def audit(

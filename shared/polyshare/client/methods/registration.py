@@ -28,7 +28,7 @@ class Registration(Reading):
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
-        visibility: Visibility = Visibility.ORGANISATION,
+        visibility: Visibility | None = None,
         split: str | None = None,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
@@ -68,7 +68,7 @@ class Registration(Reading):
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
-        visibility: Visibility = Visibility.ORGANISATION,
+        visibility: Visibility | None = None,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
@@ -112,7 +112,7 @@ class Registration(Reading):
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
-        visibility: Visibility = Visibility.ORGANISATION,
+        visibility: Visibility | None = None,
         seconds: int | None = None,
         memory: int | None = None,
         disk: int | None = None,
@@ -160,6 +160,8 @@ class Registration(Reading):
             known = request_of(self._endpoint, document)
             source_root = document.request.request["source"] if document.request else None
             name, organisation = name or document.name, organisation or document.organisation
+            if visibility is None and self.status(document.id).visibility == Visibility.PRIVATE:
+                visibility = Visibility.PRIVATE
         known |= {field: value for field, value in given.items() if value not in (None, [])}
         if "image" not in known:
             raise Invalid("a training needs an image, such as uv:sklearn")
@@ -196,12 +198,12 @@ class Registration(Reading):
         """Translate a trained model to ONNX. Returns the existing translation if there is one.
 
         The translation is compared on the model's own dataset, or on `example`: rows like those that the model is used
-        on, as a file, a folder or a registered dataset. A file is registered for it. `dtype` is the type of
+        on, as a file, a folder or a registered dataset. A file is registered privately. `dtype` is the type of
         floating-point inputs; the default is the type in which the model computes. `seconds`, `memory` and `disk`
         (bytes) replace the default limits. The translation fails if the example can't be read.
         """
         if example is not None and Path(example).exists():
-            example = self.add_dataset(example).id
+            example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
         reference = None if example is None else str(example)
         body = api.Translate(
             model=model,

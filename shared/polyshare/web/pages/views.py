@@ -125,6 +125,8 @@ def agreement(ports: Ports, caller: Caller, document: AssetDocument) -> Mapping[
         return None
     data = read_file(ports, caller, document.id, "certificate.json", limit=16 * 1024 * 1024)
     found = decoding.decode(data, dict[str, Any])
+    if "outputs" not in found:
+        return None
     bars = []
     for output in found["outputs"]:
         for origin, measures in output["by_origin"].items():

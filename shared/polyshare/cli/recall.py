@@ -1,0 +1,95 @@
+"""revoke and erase, and what they affect."""
+
+from __future__ import annotations
+
+import click
+
+from polyshare.api import Descendant, Governed
+from polyshare.cli.output import Output, echo, fields, following, label, style, table, with_json
+from polyshare.errors import Conflict, printable
+
+_DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affected.")
+
+
+@click.command()
+@click.argument("ref")
+@click.option("--reason", help="Shown to everyone who fetches or verifies the asset.  [required without --dry-run]")
+@click.option("--descendants", is_flag=True, help="Also revoke everything made from it that you can govern.")
+@_DRY_RUN
+@with_json
+def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run: bool) -> None:
+    """Mark an asset and its translations on the ledger as not to be used. This can't be undone."""
+    if dry_run:
+        _dry_run(out, ref)
+        return
+    if reason is None:
+        raise click.UsageError("Missing option '--reason'.")
+    with out.client() as client:
+        found = client.revoke(ref, reason, descendants=descendants)
+
+    def print_text() -> None:
+        echo(f"{style('revoked', fg='red', bold=True)} {ref}: {reason}")
+        _print(found)
+        if any(one.governable and not one.revoked and not one.erased for one in found.descendants):
+            echo("to revoke your descendants too, repeat the command with --descendants")
+        following(f"polyshare show {found.id}")
+
+    out.answer(found, print_text)
+
+
+@click.command()
+@click.argument("ref")
+@click.option("--yes", metavar="UUID", help="Confirm with the asset's UUID instead of a prompt.")
+@_DRY_RUN
+@with_json
+def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
+    """Delete the files and metadata of an asset and its translations. Only unreadable records stay on the ledger."""
+    if dry_run:
+        _dry_run(out, ref)
+        return
+    with out.client() as client:
+        if yes is None:
+            asset = client.status(ref)
+            what = printable(ref) + (" and its translations" if asset.translation else "")
+            try:
+                yes = click.prompt(f"This can't be undone. Type {asset.id} to erase {what}", err=True)
+            except click.Abort as error:
+                raise Conflict(f"nothing was erased: confirm with --yes {asset.id}") from error
+        found = client.erase(ref, confirm=yes)
+
+    def print_text() -> None:
+        echo(f"{style('erased', fg='red', bold=True)} {found.id}")
+        _print(found)
+        following(f"polyshare status {found.id}")
+
+    out.answer(found, print_text)
+
+
+def _dry_run(out: Output, ref: str) -> None:
+    with out.client() as client:
+        found = client.impact(ref)
+    out.note(f"dry run: {found.id} was not changed")
+    out.answer(found, lambda: _print(found))
+
+
+def _print(found: Governed) -> None:
+    rows = [
+        (label(one.organisation, one.name, one.version, one.organisation), one.kind.replace("_", " "), one.id, _of(one))
+        for one in found.descendants
+    ]
+    if rows:
+        table(["MADE FROM IT", "KIND", "ID", "STANDING"], rows)
+    readers = [*found.fetched_by, *(f"user {one}" for one in found.fetched_by_users)]
+    fields(
+        [
+            ("descendants", f"{len(rows) + found.unlisted}" + f" ({found.unlisted} not shown)" * bool(found.unlisted)),
+            ("aliases", ", ".join(found.aliases) or "none"),
+            ("fetched by", f"{', '.join(readers) or 'nobody'} (reads of public assets are not recorded)"),
+        ]
+    )
+
+
+def _of(one: Descendant) -> str:
+    if one.erased or one.revoked:
+        return "erased" if one.erased else "revoked"
+    return "in use" if one.governable else f"in use: ask {one.organisation} to revoke it"

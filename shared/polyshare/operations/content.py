@@ -1,0 +1,63 @@
+"""An asset's files as a stream, for clients that follow no signed URL and show no warning."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import chain
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import files
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller, Kind, Visibility
+from polyshare.domain.hashing import Digest
+from polyshare.domain.manifest import LIST, Entry, is_pack
+from polyshare.errors import Conflict, NotFound
+from polyshare.operations.access import find_content, note_reader
+from polyshare.operations.fetch_asset import PARTS
+from polyshare.ports import Bucket
+from polyshare.transport import tar
+
+_PIECE = 8 * 1024 * 1024  # bytes sent at once
+
+
+def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tuple[Asset, list[tuple[Entry, str]]]:
+    """An asset's files with their blob keys. Writes the read to the audit log.
+
+    Raises NotFound, Erased, and Conflict if it is revoked or has no files yet.
+    """
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        row = find_content(connection, caller, asset, now, allow_revoked=False)
+        mine = sa.select(files).where(files.c.asset == row.id, files.c.part.in_(PARTS["main"]))
+        blobs = connection.execute(mine.order_by(files.c.position)).all()
+    if row.kind not in kinds:
+        raise NotFound(f"{asset} is a {row.kind.noun}")
+    if not blobs:
+        raise Conflict(f"{asset} is {row.state}: it has no files" + (f" ({row.reason})" if row.reason else " yet"))
+    if row.visibility != Visibility.PUBLIC:
+        with ports.catalogue.transaction() as connection:
+            note_reader(connection, caller, row, now, files=len(blobs), part=blobs[0].part)
+    return row, [(Entry(one.path, Digest.parse(one.digest, one.size, one.parts_root)), one.key) for one in blobs]
+
+
+def archive(ports: Ports, blobs: Sequence[tuple[Entry, str]]) -> tuple[int, Iterator[bytes]]:
+    """The size and the pieces of a tar archive of an asset's files. Packs are archives too, so they are joined."""
+    packs = [(key, entry.size - len(tar.END)) for entry, key in blobs if is_pack(entry.path)]
+    others = [(entry, key) for entry, key in blobs if entry.path != LIST and not is_pack(entry.path)]
+    joined = (read(ports, key, size) for key, size in packs)
+    rest = tar.pieces((entry.path, entry.size, read(ports, key, entry.size)) for entry, key in others)
+    size = sum(size for _, size in packs) + tar.size_of([(entry.path, entry.size) for entry, _ in others])
+    return size, chain(chain.from_iterable(joined), rest)
+
+
+def read(ports: Ports, key: str, size: int) -> Iterator[bytes]:
+    """The first `size` bytes of a blob, in pieces. Raises NotFound if it is erased meanwhile."""
+    start = 0
+    while start < size:
+        piece = ports.store().get_range(Bucket.BLOBS, key, start, min(_PIECE, size - start))
+        if not piece:
+            raise NotFound(f"the store has fewer than {size} bytes at {key}")
+        start += len(piece)
+        yield piece

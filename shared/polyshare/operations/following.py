@@ -1,0 +1,90 @@
+"""The translations that follow a model, and those that have other readers."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.catalogue.tables import assets, grants
+from polyshare.context import Ports
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, State, Visibility
+from polyshare.operations import journal
+from polyshare.operations.rule import its_model, models, models_of, translates
+
+
+def translations_of(connection: sa.Connection, model: str) -> list[Asset]:
+    """The translations that are not erased yet, as stored."""
+    query = sa.select(assets).where(translates([model]), assets.c.erased.is_(None))
+    return find_assets(connection, query.order_by(assets.c.id))
+
+
+def follow(connection: sa.Connection, ports: Ports, translation: Asset, model: Asset) -> None:
+    """Give a translation its model's readers from now on."""
+    values = {"access": Access.MODEL, "visibility": model.visibility}
+    mine = assets.update().where(assets.c.id == translation.id, assets.c.erased.is_(None))
+    is_kept = connection.execute(mine.values(**values)).rowcount
+    if is_kept and translation.access != Access.MODEL and translation.state not in UNACKNOWLEDGED:
+        journal.append(connection, ports, translation.id, "visibility", values)
+
+
+def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: bool) -> None:
+    """Copy a model's visibility to its translations, for the index of public assets.
+
+    With `older`, translations of format 2 begin to follow too, which can give them more readers.
+    """
+    for translation in translations_of(connection, model.id):
+        if translation.access == Access.MODEL or (older and translation.access is None):
+            follow(connection, ports, translation, model)
+
+
+def restore_visibilities(connection: sa.Connection) -> None:
+    """Repeat `pass_on` after a rebuild: the journal has only the models' changes."""
+    for one in Visibility:
+        following = assets.c.access == Access.MODEL, its_model(models.c.visibility == one)
+        connection.execute(assets.update().where(*following, assets.c.visibility != one).values(visibility=one))
+
+
+def wider_translations(connection: sa.Connection, model: Asset, now: float) -> dict[str, str]:
+    """The translations that were published or shared on their own, with the readers that the model lacks."""
+    found = {}
+    for one in translations_of(connection, model.id) if model.visibility != Visibility.PUBLIC else ():
+        readers = sorted(_partners(connection, one, now) - _partners(connection, model, now))
+        if one.access == Access.OWN and one.visibility.exceeds(model.visibility):
+            readers.insert(0, "everybody" if one.visibility == Visibility.PUBLIC else one.organisation)
+        elif one.access == Access.OWN and model.visibility == Visibility.PRIVATE and one.owner != model.owner:
+            readers.insert(0, one.owner)
+        if readers:
+            found[one.id] = ", ".join(readers)
+    return found
+
+
+def undecided(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
+    """The translations of format 2 that differ from their models, each with the command that its owner can run."""
+    shared = sa.exists().where(grants.c.asset == models.c.id).correlate(models)
+    differs = assets.c.access.is_(None) & (shared | (models.c.visibility != assets.c.visibility))
+    rows = find_assets(
+        connection,
+        sa.select(assets)
+        .where(its_model(models.c.erased.is_not(None) | differs), assets.c.erased.is_(None))
+        .where(assets.c.state == State.TRANSLATED, assets.c.access.is_distinct_from(Access.MODEL))
+        .order_by(assets.c.created),
+    )
+    found = []
+    for row in rows:
+        model = models_of(connection, [row])[row.id]
+        command = f"polyshare visibility {model.id} {model.visibility}"
+        if model.erased is not None:
+            case, command = "its model was erased, but its files are still stored", f"polyshare erase {row.id}"
+        elif row.visibility.exceeds(model.visibility):
+            case = f"it was {row.visibility}, and is {model.visibility} like its model now"
+        elif row.visibility != model.visibility or _partners(connection, model, now) - _partners(connection, row, now):
+            case = "it has fewer readers than its model"
+        else:
+            continue
+        found.append((f"{row.id} of {model.owner} in {model.organisation}: {case}", command))
+    return found
+
+
+def _partners(connection: sa.Connection, asset: Asset, now: float) -> set[str]:
+    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id))
+    return {row.organisation for row in rows if row.expires is None or row.expires > now}

@@ -1,0 +1,73 @@
+"""What a revocation or an erasure affects: descendants, aliases, and those who fetched any of them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.api import Descendant, Governed
+from polyshare.catalogue.assets import read_asset
+from polyshare.catalogue.tables import aliases, assets, audit, parents
+from polyshare.context import Ports
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller
+from polyshare.operations.access import find_to_govern
+from polyshare.operations.rule import governable, readable, standing
+
+_MOST_LISTED = 1000
+
+
+def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
+    """Changes nothing. Raises NotFound, and Forbidden unless the caller can govern the asset."""
+    now = ports.clock.now()
+    governs = governable(caller, now)
+    known = governs | readable(caller, now)
+    with ports.catalogue.reading() as connection:
+        asset = find_to_govern(connection, caller, reference, now)
+        affected = family(asset.id)
+        below = affected, assets.c.id != asset.id
+        query = sa.select(assets, governs.label("governs")).where(*below, known).order_by(assets.c.created)
+        rows = connection.execute(query.limit(_MOST_LISTED)).all()
+        seen = standing(connection, caller, [read_asset(row) for row in rows])
+        count = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*below)).scalar_one()
+        pointing = _aliases(connection, sa.select(assets.c.id).where(affected, known))
+        reads = connection.execute(
+            sa.select(audit.c.subject, audit.c.detail["organisation"].as_string().label("organisation"))
+            .where(audit.c.action == "read", audit.c.asset.in_(sa.select(assets.c.id).where(affected, governs)))
+            .distinct()
+        ).all()
+    return Governed(
+        asset.id,
+        descendants=[
+            Descendant(
+                id=one.id,
+                kind=one.kind.label,
+                organisation=one.organisation,
+                name=one.name,
+                version=one.version,
+                revoked=one.revoked is not None,
+                erased=one.erased is not None,
+                governable=bool(row.governs),
+            )
+            for one, row in zip(seen, rows, strict=True)
+        ],
+        unlisted=count - len(rows),
+        aliases=pointing,
+        fetched_by=sorted({read.organisation for read in reads if read.organisation}),
+        fetched_by_users=sorted({read.subject for read in reads if not read.organisation}),
+    )
+
+
+def family(asset: str) -> sa.ColumnElement[bool]:
+    """An SQL condition: it is this asset, or was made from it in any number of steps, and it is registered."""
+    found = sa.select(assets.c.id).where(assets.c.id == asset).cte(recursive=True)
+    found = found.union(sa.select(parents.c.asset).where(parents.c.parent == found.c.id))
+    return assets.c.id.in_(sa.select(found.c.id)) & assets.c.state.not_in(UNACKNOWLEDGED) & assets.c.record.is_not(None)
+
+
+def _aliases(connection: sa.Connection, ids: sa.Select[Any]) -> list[str]:
+    later = aliases.alias()
+    same = (later.c[name] == aliases.c[name] for name in ("organisation", "name", "alias"))
+    is_current = ~aliases.c.removed & ~sa.exists().where(*same, later.c.at > aliases.c.at)
+    rows = connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current))
+    return sorted(f"{row.organisation}/{row.name}@{row.alias}" for row in rows)

@@ -1,0 +1,62 @@
+"""Who can add a version to a name, and how visible that version is."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets, grants
+from polyshare.domain.assets import Caller, Kind, Role, State, Visibility
+from polyshare.errors import Conflict
+from polyshare.operations.rule import readable
+
+_NAMED = assets.c.organisation == sa.bindparam("organisation"), assets.c.name == sa.bindparam("name")
+_VERSIONS = sa.select(assets.c.visibility, assets.c.erased).where(*_NAMED, assets.c.version.is_not(None))
+_LAST = _VERSIONS.order_by(assets.c.version.desc()).limit(1)
+
+
+def admit_version(
+    connection: sa.Connection,
+    caller: Caller,
+    organisation: str,
+    name: str,
+    kind: Kind,
+    wanted: Visibility | None,
+    now: float,
+) -> Visibility:
+    """The visibility of a new version: the wanted one, private after a private version, otherwise the organisation.
+
+    Raises Conflict if the caller can't read the name, or it belongs to another kind of asset.
+    """
+    last = _check_reader(connection, caller, organisation, name, now)
+    others = [other for other in Kind if other.noun != kind.noun]
+    counts = (assets.c.state != State.FAILED) | assets.c.record.is_not(None)
+    query = sa.select(assets.c.kind).where(*_NAMED, assets.c.kind.in_(others), counts).limit(1)
+    if other := connection.scalar(query, {"organisation": organisation, "name": name}):
+        raise Conflict(f"{organisation}/{name} is the name of a {Kind(other).noun}: give this {kind.noun} another name")
+    return wanted or (Visibility.PRIVATE if last == Visibility.PRIVATE else Visibility.ORGANISATION)
+
+
+def check_still_admitted(connection: sa.Connection, owner: str, organisation: str, name: str, now: float) -> None:
+    """Raises Conflict if a colleague took the name privately during an upload.
+
+    The uploader's other organisations are not stored, so any grant counts.
+    """
+    shared = sa.select(grants.c.organisation).join(assets, assets.c.id == grants.c.asset).where(*_NAMED)
+    member = organisation, *connection.scalars(shared.distinct(), {"organisation": organisation, "name": name})
+    _check_reader(connection, Caller(owner, dict.fromkeys(member, Role.READER)), organisation, name, now)
+
+
+def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, name: str, now: float) -> str | None:
+    """Returns the last version's visibility. Erased versions count only if there are no others."""
+    named = {"organisation": organisation, "name": name}
+    last = connection.execute(_LAST, named).first()
+    if last is None:
+        return None
+    if last.visibility == Visibility.PRIVATE or last.erased is not None:
+        shown = sa.case(((assets.c.visibility != Visibility.PRIVATE) | readable(caller, now), 1), else_=0).label(
+            "shown"
+        )
+        best = _VERSIONS.add_columns(shown).order_by(assets.c.erased.is_not(None), shown.desc()).limit(1)
+        if not connection.execute(best, named).one().shown:
+            raise Conflict(f"the name {organisation}/{name} is taken, and you can't read it: choose another name")
+    return str(last.visibility)

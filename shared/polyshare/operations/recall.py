@@ -1,0 +1,154 @@
+"""Revocation and erasure. Each is in the audit log and the journal."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from polyshare import events
+from polyshare.api import Erase, Governed, Revoke
+from polyshare.catalogue import outbox, search
+from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, get_asset
+from polyshare.catalogue.jobs import find_job
+from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.tables import assets, grants, jobs, stages, writes
+from polyshare.context import Ports
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
+from polyshare.domain.migrated import is_address
+from polyshare.errors import Conflict, Invalid
+from polyshare.ledger.record import revocation_digest
+from polyshare.operations import attestations, journal
+from polyshare.operations.access import note
+from polyshare.operations.erasure import finish_erasing
+from polyshare.operations.following import follow, translations_of
+from polyshare.operations.govern import governed, locked
+from polyshare.operations.impact import family, impact
+from polyshare.operations.results import fail
+from polyshare.operations.rule import governable, models, standing, translates
+
+_REGISTRY = Caller("polyshare")
+
+# Translations that a crash or their job kept from being erased with their model.
+LEFT_BEHIND = sa.select(assets.c.id).where(
+    translates(sa.select(models.c.id).where(models.c.erased.is_not(None))),
+    assets.c.access == Access.MODEL,
+    assets.c.erased.is_(None),
+)
+
+
+def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Governed:
+    """Mark an asset on the ledger, permanently, as not to be used.
+
+    Idempotent for the same reason; raises Conflict if the asset was revoked for another one. With `descendants`, it
+    may be revoked or erased already, and a repeated request continues with the remaining ones.
+    """
+    now = ports.clock.now()
+    with ports.catalogue.transaction() as connection:
+        asset = locked(connection, caller, reference, now)
+        if asset.erased is None or not body.descendants:
+            governed(connection, caller, reference, now)
+        named = Reference.parse(asset.id if is_address(reference) else reference)
+        if named.name and not (named.version or named.alias):  # a retry would revoke the previous version
+            raise Invalid(f"{reference} means its newest usable version: name the version, {reference}@{asset.version}")
+        if asset.revoked is not None and asset.revocation_reason != body.reason and not body.descendants:
+            raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
+        _revoke(connection, ports, caller, asset, body.reason)
+        query = sa.select(assets.c.id).where(family(asset.id), governable(caller, now), assets.c.revoked.is_(None))
+        others = connection.scalars(query.order_by(assets.c.kind, assets.c.id)).all() if body.descendants else ()
+    for other in others:  # translations are last, and mostly revoked with their models by then
+        with ports.catalogue.transaction() as connection:
+            if row := lock_asset(connection, other):
+                _revoke(connection, ports, caller, standing(connection, caller, [row])[0], body.reason)
+    return impact(ports, caller, asset.id)
+
+
+def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, reason: str) -> None:
+    if asset.revoked is not None or asset.erased is not None:
+        return
+    now = ports.clock.now()
+    at = int(now)
+    connection.execute(assets.update().where(assets.c.id == asset.id).values(revoked=at, revocation_reason=reason))
+    note(connection, caller, "revoke", asset, now, detail={"reason": reason})
+    connection.execute(stages.insert().values(asset=asset.id, stage="revoked", at=now, detail=reason))
+    queue_revocation(connection, ports, asset.id, reason, at)
+    journal.append(connection, ports, asset.id, "revoke", {"reason": reason, "time": at})
+    outbox.append(connection, events.ASSET_REVOKED, subject=asset.id, ports=ports)
+
+
+def queue_revocation(connection: sa.Connection, ports: Ports, asset: str, reason: str, at: int) -> None:
+    """Queue a revocation for the ledger, after the asset itself."""
+    connection.execute(
+        writes.insert().values(
+            asset=asset,
+            action="revoke",
+            entry={"id": asset.replace("-", ""), "digest": revocation_digest(reason, at).hex()},
+            after=[asset],
+            state="pending",
+            created=ports.clock.now(),
+        )
+    )
+
+
+def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed:
+    """Permanently delete the metadata, salts and files of an asset and of its translations.
+
+    Its record remains on the ledger, but reveals nothing without the salts. Blobs used by other assets are kept. Raises
+    Conflict while its own job runs.
+    """
+    with ports.catalogue.transaction() as connection:
+        asset = locked(connection, caller, reference, ports.clock.now())
+        if body.confirm != asset.id:
+            raise Invalid(f"erasing can't be undone: set confirm to the asset's UUID, {asset.id}")
+        if not _erase(connection, ports, caller, asset):
+            raise Conflict(f"{reference} is {asset.state}: erase it when it is finished")
+        translations = translations_of(connection, asset.id)
+        for translation in translations:
+            follow(connection, ports, translation, asset)
+    finish_erasing(ports, asset.id)
+    for translation in translations:
+        erase_translation(ports, translation.id, caller)
+    return impact(ports, caller, asset.id)
+
+
+def erase_translation(ports: Ports, translation: str, caller: Caller = _REGISTRY) -> None:
+    """End the job of an erased model's translation, and erase it. If that is too early, `sweep` repeats it."""
+    with ports.catalogue.transaction() as connection:
+        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == translation))
+        if get_asset(connection, translation).state in UNACKNOWLEDGED:
+            return
+        if job and not job.is_over:
+            outbox.append(connection, events.JOB_CANCELLED, subject=translation, ports=ports)
+    if job and not job.is_over:
+        fail(ports, job.id, "its model was erased")
+    with ports.catalogue.transaction() as connection:
+        row = lock_asset(connection, translation)
+        is_erased = row is not None and _erase(connection, ports, caller, row)
+    if is_erased:
+        finish_erasing(ports, translation)
+
+
+def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset) -> bool:
+    """Returns False if the asset is not finished."""
+    if asset.erased is not None:
+        return True
+    job, now = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset.id)), ports.clock.now()
+    if asset.state in UNACKNOWLEDGED or (job is not None and not job.is_over):
+        return False
+    forget(connection, asset, now)
+    note(connection, caller, "erase", asset, now)
+    if asset.record is not None:  # a failed upload is not in the journal
+        journal.append(connection, ports, asset.id, "erase", {"time": now})
+    return True
+
+
+def forget(connection: sa.Connection, asset: Asset, now: float) -> None:
+    """Mark an asset as erased, and delete its metadata from the catalogue."""
+    request = {"erased": True} if asset.kind in (Kind.MODEL, Kind.TRANSLATION) else None  # shows that there was one
+    mine = assets.update().where(assets.c.id == asset.id)
+    connection.execute(mine.values(erased=now, erase_again=now, request=request, **ERASED_COLUMNS))
+    connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
+    connection.execute(grants.delete().where(grants.c.asset == asset.id))
+    attestations.forget(connection, asset.id)
+    search.forget(connection, asset.id)
+    details = stages.update().where(stages.c.asset == asset.id, stages.c.stage != "revoked")
+    connection.execute(details.values(detail=None))  # such as the reason of a failure
+    connection.execute(stages.insert().values(asset=asset.id, stage="erased", at=now))

@@ -1,0 +1,35 @@
+"""The rule of access, stated without the product's code. A translation has the facts of its model."""
+
+from dataclasses import dataclass, field
+
+
+@dataclass
+class Facts:
+    owner: str
+    organisation: str
+    visibility: str
+    shared_with: set = field(default_factory=set)
+    revoked: bool = False
+    erased: bool = False
+
+    def reads(self, caller):
+        is_member = self.organisation in caller.organisations
+        return (
+            self.visibility == "public"
+            or (is_member and (self.visibility == "organisation" or caller.subject == self.owner))
+            or (not self.erased and not self.shared_with.isdisjoint(caller.organisations))
+        )
+
+    def governs(self, caller):
+        role = getattr(caller.organisations.get(self.organisation), "name", "")
+        return role == "ADMIN" or (role == "PUBLISHER" and caller.subject == self.owner)
+
+    def allows(self, door, caller):
+        has_content = self.reads(caller) and not self.erased
+        return {
+            "standing": self.reads(caller),  # that it exists, and whether it is revoked or erased
+            "warned": has_content,  # files or metadata, by a door that shows a revocation
+            "use": has_content and not self.revoked,  # by any other door
+            "listed": has_content or (self.reads(caller) and caller.subject == self.owner),
+            "govern": self.governs(caller),
+        }[door]
