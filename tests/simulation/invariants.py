@@ -220,8 +220,8 @@ class Checked:
         """The fake trainer is a pure function, so its outputs follow from the registered inputs."""
         inputs: dict[str, bytes] = {}
         for link in self.parents[row.id]:
-            parent = self.rows[link.parent]
-            if parent.erased is not None:
+            parent = self.rows.get(link.parent)  # `_acknowledged` reports a lost one
+            if parent is None or parent.erased is not None:
                 return
             for file in self.files[link.parent]:
                 if file.part == "source" or (parent.kind == Kind.MODEL and file.part != "result"):
