@@ -30,8 +30,7 @@ from polyshare.operations.access import check_content, find, organisation_of, pa
 from polyshare.operations.declare import Declaration, declare, inline_files, manifest_of
 from polyshare.operations.environments import pin
 from polyshare.operations.register import progress
-from polyshare.operations.rule import readable
-from polyshare.operations.status import PARTNER, is_offered
+from polyshare.operations.rule import PARTNER, is_offered, readable
 from polyshare.settings import Settings
 from polyshare.telemetry.tracing import continue_trace
 

@@ -6,7 +6,7 @@ it. All of that is derived when it is read, so no crash or race can leave a tran
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -124,3 +124,11 @@ def _following(translation: Asset, model: Asset) -> Asset:
     if translation.erased is None and model.erased is not None:
         values |= {"erased": model.erased, **ERASED_COLUMNS}
     return replace(translation, **values)
+
+
+PARTNER = "requested_by"  # field of a translation that another organisation requested
+
+
+def is_offered(fields: Mapping[str, object], caller: Caller) -> bool:
+    """Whether a translation can stand for its model. A partner's choice of options holds only for that partner."""
+    return PARTNER not in fields or fields[PARTNER] in caller.organisations

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
 
 import sqlalchemy as sa
 
@@ -17,9 +16,8 @@ from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
 from polyshare.operations.access import find
 from polyshare.operations.erasure import ERASURE_COMPLETE, has_stage
-from polyshare.operations.rule import BY_READER, readable, reader, translates
+from polyshare.operations.rule import BY_READER, is_offered, readable, reader, translates
 
-PARTNER = "requested_by"  # field of a translation that another organisation requested
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _ENDS = (*COMPLETE, State.FAILED)
 
@@ -129,11 +127,6 @@ def queue(ports: Ports, caller: Caller) -> Queue:
             for r in rows
         ]
     )
-
-
-def is_offered(fields: Mapping[str, object], caller: Caller) -> bool:
-    """Whether a translation can stand for its model. A partner's choice of options holds only for that partner."""
-    return PARTNER not in fields or fields[PARTNER] in caller.organisations
 
 
 def _translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
