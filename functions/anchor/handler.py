@@ -2,7 +2,7 @@
 
 from polyshare.context import Ports
 from polyshare.events import Event
-from polyshare.operations.anchor import anchor as write_pending
+from polyshare.operations.registration.anchor import anchor as write_pending
 from polyshare.web.function import Function
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from polyshare import api
 from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
-from polyshare.operations.lineage import MAX_PAGE, lineage, listing
+from polyshare.operations.reading.lineage import MAX_PAGE, lineage, listing
 from polyshare.web.function import Answer, Call, Function, Route
 
 

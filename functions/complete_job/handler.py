@@ -3,8 +3,8 @@
 from functools import partial
 
 from polyshare import api
-from polyshare.operations import jobs
-from polyshare.operations.results import complete as accept
+from polyshare.operations.jobs import requests as jobs
+from polyshare.operations.jobs.results import complete as accept
 from polyshare.web.function import Answer, Call, Function, Route
 
 

@@ -3,8 +3,8 @@
 from polyshare import api
 from polyshare.domain.assets import Kind, check_name
 from polyshare.errors import Conflict
-from polyshare.operations.content import open_content, read
-from polyshare.operations.fetch_asset import document, sign
+from polyshare.operations.reading.content import open_content, read
+from polyshare.operations.reading.fetch_asset import document, sign
 from polyshare.transport import tar
 from polyshare.web.function import Answer, Call, Content, Function, Route
 

@@ -1,10 +1,10 @@
 """govern: cancelling, sharing, visibility, aliases, revocation, erasure, attestations, and the audit log."""
 
 from polyshare import api
-from polyshare.operations import aliases, attestations, recall, tokens
-from polyshare.operations import cancel as cancelling
-from polyshare.operations import govern as operations
-from polyshare.operations.impact import impact as impact_of
+from polyshare.operations.governance import aliases, attestations, recall, tokens
+from polyshare.operations.governance import govern as operations
+from polyshare.operations.governance.impact import impact as impact_of
+from polyshare.operations.jobs import cancel as cancelling
 from polyshare.web.function import Answer, Call, Function, Route
 
 

@@ -14,10 +14,10 @@ from polyshare.domain.assets import Visibility
 from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid, NotFound, PolyshareError, Unauthenticated
-from polyshare.operations import hub, hub_commits
 from polyshare.operations.access import organisation_of
-from polyshare.operations.fetch_asset import note_read, sign
-from polyshare.operations.lineage import listing
+from polyshare.operations.compat import hub, hub_commits
+from polyshare.operations.reading.fetch_asset import note_read, sign
+from polyshare.operations.reading.lineage import listing
 from polyshare.settings import function_url
 from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.function import Answer, Call, Content, Function, Route

@@ -8,9 +8,9 @@ from urllib.parse import quote
 
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
-from polyshare.operations import mlaas as operations
-from polyshare.operations import mlaas_api as bodies
-from polyshare.operations.content import archive, open_content, read
+from polyshare.operations.compat import mlaas as operations
+from polyshare.operations.compat import mlaas_api as bodies
+from polyshare.operations.reading.content import archive, open_content, read
 from polyshare.web.function import Answer, Call, Content, Function, Route
 
 

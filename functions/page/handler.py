@@ -12,15 +12,15 @@ from polyshare import api
 from polyshare.domain.assets import Kind, Visibility
 from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError, Unauthenticated
-from polyshare.operations import govern, recall, sign_in
-from polyshare.operations.cancel import cancel as cancel_asset
-from polyshare.operations.fetch_asset import document as document_of
-from polyshare.operations.fetch_asset import note_read, read_file
-from polyshare.operations.lineage import children, listing
-from polyshare.operations.mlaas import at_address
-from polyshare.operations.models import register_dataset, register_model
-from polyshare.operations.reserve import looks_like_an_id
-from polyshare.operations.status import status as status_of
+from polyshare.operations.compat.mlaas import at_address
+from polyshare.operations.governance import govern, recall, sign_in
+from polyshare.operations.jobs.cancel import cancel as cancel_asset
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.operations.reading.lineage import children, listing
+from polyshare.operations.reading.status import status as status_of
+from polyshare.operations.registration.models import register_dataset, register_model
+from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.verify.document import data_report, facts, files_of
 from polyshare.web import pages
 from polyshare.web.function import Answer, Call, Function, Route, caller_of

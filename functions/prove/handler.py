@@ -1,8 +1,8 @@
 """prove: proofs of the ledger's state for verifiers, and what they have to trust."""
 
 from polyshare import api
-from polyshare.operations.prove import contract, proof, trust
-from polyshare.operations.prove import records as all_records
+from polyshare.operations.reading.prove import contract, proof, trust
+from polyshare.operations.reading.prove import records as all_records
 from polyshare.web.function import Answer, Call, Function, Route
 
 

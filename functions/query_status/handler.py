@@ -3,7 +3,7 @@
 import asyncio
 
 from polyshare import api
-from polyshare.operations.status import queue, status
+from polyshare.operations.reading.status import queue, status
 from polyshare.web.function import Answer, Call, Function, Route, in_thread
 
 LONGEST_WAIT = 30.0  # seconds

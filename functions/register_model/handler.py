@@ -1,8 +1,8 @@
 """register_model: registers models to train, and imports models trained elsewhere."""
 
 from polyshare import api
-from polyshare.operations.models import register_imported
-from polyshare.operations.models import register_model as register
+from polyshare.operations.registration.models import register_imported
+from polyshare.operations.registration.models import register_model as register
 from polyshare.web.function import Answer, Call, Function, Route
 from polyshare.web.uploads import confirm_upload, registration, upload_urls
 

@@ -2,8 +2,8 @@
 
 from polyshare.context import Ports
 from polyshare.events import JOB_CANCELLED, Event
-from polyshare.operations.attempts import start_ready
-from polyshare.operations.cancel import stop_runs
+from polyshare.operations.jobs.attempts import start_ready
+from polyshare.operations.jobs.cancel import stop_runs
 from polyshare.web.function import Function
 
 

@@ -2,8 +2,8 @@
 
 from polyshare.context import Ports
 from polyshare.events import SWEEP_DUE, Event
-from polyshare.operations.sweep import send_again
-from polyshare.operations.sweep import sweep as run
+from polyshare.operations.recovery.sweep import send_again
+from polyshare.operations.recovery.sweep import sweep as run
 from polyshare.web.function import Function
 
 

@@ -3,9 +3,9 @@
 from polyshare import api
 from polyshare.context import Ports
 from polyshare.events import Event
-from polyshare.operations import conformance
-from polyshare.operations.models import translate as register_translation
-from polyshare.operations.models import translate_trained
+from polyshare.operations.governance import conformance
+from polyshare.operations.registration.models import translate as register_translation
+from polyshare.operations.registration.models import translate_trained
 from polyshare.web.function import Answer, Call, Function, Route
 
 

@@ -21,7 +21,7 @@ from polyshare.catalogue.tables import assets, stages, transactions, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind
 from polyshare.ledger import artifacts
-from polyshare.operations.anchor import anchor
+from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import SystemClock
 from tests.support.ledger_world import Assets, Chain, chain, ports_for
 

@@ -25,13 +25,15 @@ from polyshare.domain.assets import ANONYMOUS, Caller, Role
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import Entry, Manifest
-from polyshare.operations import anchor, sweep, uploads
+from polyshare.operations import uploads
 from polyshare.operations.access import find
-from polyshare.operations.govern import audit_log
-from polyshare.operations.impact import impact
-from polyshare.operations.lineage import lineage, listing
-from polyshare.operations.register import freeze
-from polyshare.operations.status import status
+from polyshare.operations.governance.govern import audit_log
+from polyshare.operations.governance.impact import impact
+from polyshare.operations.reading.lineage import lineage, listing
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery import sweep
+from polyshare.operations.registration import anchor
+from polyshare.operations.registration.register import freeze
 from tests.support.postgres_server import server
 from tests.support.world import World, rebuilt_on
 

@@ -24,14 +24,16 @@ from polyshare.catalogue.tables import assets, inbox_drops, jobs, leases, stages
 from polyshare.catalogue.tables import outbox as outbox_rows
 from polyshare.domain.manifest import Manifest
 from polyshare.errors import Conflict, Forbidden, PolyshareError, Unavailable
-from polyshare.operations import inbox, journal, rebuild
-from polyshare.operations.anchor import anchor
-from polyshare.operations.attempts import start
-from polyshare.operations.govern import audit_log
-from polyshare.operations.lineage import listing
-from polyshare.operations.register import freeze
+from polyshare.operations import journal
+from polyshare.operations.governance.govern import audit_log
+from polyshare.operations.jobs.attempts import start
+from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery import rebuild
+from polyshare.operations.registration import inbox
+from polyshare.operations.registration.anchor import anchor
+from polyshare.operations.registration.register import freeze
 from polyshare.operations.rule import readable
-from polyshare.operations.status import status
 from polyshare.operations.uploads import Wanted, check_contents, collect, sign_parts
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on

@@ -19,7 +19,7 @@ from polyshare.errors import Unavailable
 from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.read import read_registry
 from polyshare.ledger.rpc import Nodes
-from polyshare.operations.anchor import anchor
+from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Ledger, Register
 from tests.support.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
 from tests.support.ledger_world import CHAINS, Assets, SettableClock, ports_for, states

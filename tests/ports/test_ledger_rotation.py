@@ -16,7 +16,7 @@ from polyshare.ledger.chain import ChainLedger
 from polyshare.ledger.deploy import deploy, send
 from polyshare.ledger.keys import make_key
 from polyshare.ledger.rights import allowing
-from polyshare.operations.anchor import anchor
+from polyshare.operations.registration.anchor import anchor
 from tests.support.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
 from tests.support.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
 

@@ -21,7 +21,7 @@ from polyshare.ledger.keys import Key, make_key
 from polyshare.ledger.read import asset_state, read_registry
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
 from polyshare.ledger.signing import sign_transaction
-from polyshare.operations.anchor import anchor
+from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Register, SystemClock, TrustRoot
 from tests.qbft.network import Network, Validator
 from tests.support.ledger_world import Assets, ports_for, states

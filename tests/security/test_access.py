@@ -13,9 +13,9 @@ from polyshare.catalogue.tables import jobs
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import digest_bytes
 from polyshare.errors import Forbidden, NotFound
-from polyshare.operations.fetch_asset import document
-from polyshare.operations.rebuild import rebuild
-from polyshare.operations.status import status
+from polyshare.operations.reading.fetch_asset import document
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, World
 
 OWNER = Caller("olga", {"other": Role.PUBLISHER})

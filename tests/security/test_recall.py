@@ -9,9 +9,9 @@ from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import files
 from polyshare.domain.assets import ANONYMOUS
 from polyshare.errors import Conflict, Forbidden, NotFound
-from polyshare.operations.rebuild import rebuild
-from polyshare.operations.recall import forget
-from polyshare.operations.status import status
+from polyshare.operations.governance.recall import forget
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from tests.support.world import ALICE, BOB, CAROL, EVERYBODY, Files, World
 

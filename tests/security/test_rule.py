@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 import pytest
 
 from polyshare.domain.assets import ANONYMOUS, Role
-from polyshare.operations.status import status
+from polyshare.operations.reading.status import status
 from tests.support.http_world import FOLDER, HttpWorld
 from tests.support.rule import Facts
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, DAVE, IMAGE, READER, Files, function

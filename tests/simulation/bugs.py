@@ -28,7 +28,10 @@ from polyshare.events import Event
 from polyshare.jobs.fake import FakeRunner
 from polyshare.jobs.job import Job
 from polyshare.ledger.record import Record, asset_address, trust_root
-from polyshare.operations import anchor, erasure, inbox, journal, register, results, uploads
+from polyshare.operations import journal, uploads
+from polyshare.operations.governance import erasure
+from polyshare.operations.jobs import results
+from polyshare.operations.registration import anchor, inbox, register
 from polyshare.ports import Bucket
 from tests.simulation.cluster import Cluster
 

@@ -18,7 +18,7 @@ from polyshare.errors import PolyshareError, Unavailable
 from polyshare.events import ROUTES, SWEEP_DUE, Event
 from polyshare.jobs.fake import FakeRunner
 from polyshare.jobs.job import Job
-from polyshare.operations.rebuild import rebuild
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Signed
 from polyshare.store.inbox import StoreInbox
 from polyshare.store.memory import MemoryStore

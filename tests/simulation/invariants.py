@@ -29,8 +29,8 @@ from polyshare.errors import PolyshareError
 from polyshare.jobs.fake import perform
 from polyshare.ledger.record import COMPLETED, Record, result_digest, revocation_digest
 from polyshare.operations.access import find
-from polyshare.operations.attestations import attestations_of
-from polyshare.operations.recall import LEFT_BEHIND
+from polyshare.operations.governance.attestations import attestations_of
+from polyshare.operations.governance.recall import LEFT_BEHIND
 from polyshare.ports import Bucket
 from polyshare.verify.attestations import digest
 from tests.simulation.actors import ClientRecords

@@ -16,7 +16,7 @@ from polyshare.client.signing import sign
 from polyshare.domain.assets import Caller
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unauthenticated
 from polyshare.ledger.headers import Header
-from polyshare.operations.rebuild import rebuild
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify.attestations import digest, statement
 from polyshare.verify.proof import ProvenState
 from tests.support.world import ALICE, ANONYMOUS, CAROL, READER, World

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.rebuild import rebuild
+from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.world import CAROL, World
 
 OUTPUT = {"name": "y", "rows": 9} | dict.fromkeys(

@@ -16,8 +16,8 @@ from jsonschema import Draft202012Validator
 
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
-from polyshare.operations import mlaas_api as mlaas
-from polyshare.operations.rebuild import rebuild
+from polyshare.operations.compat import mlaas_api as mlaas
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from polyshare.web import openapi
 from tests.support.http_world import HttpWorld, Reply, path_of

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from polyshare.errors import Conflict, Erased, Invalid, NotFound
-from polyshare.operations.rebuild import rebuild
-from polyshare.operations.status import status
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, ALICE, World
 

@@ -28,11 +28,11 @@ from polyshare.errors import (
     Unavailable,
 )
 from polyshare.ledger.record import Record, result_digest, revocation_digest
-from polyshare.operations.cancel import cancel
-from polyshare.operations.jobs import channels_of
-from polyshare.operations.lineage import listing
-from polyshare.operations.rebuild import rebuild
-from polyshare.operations.status import status
+from polyshare.operations.jobs.cancel import cancel
+from polyshare.operations.jobs.requests import channels_of
+from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.uploads import Wanted, sign_parts
 from polyshare.ports import Bucket, Signed
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, BOB, CAROL, DAVE, IMAGE, READER, Files, World, file_json
@@ -607,7 +607,7 @@ def test_parts_of_a_complete_file_need_no_urls(world: World) -> None:
 def test_a_bug_that_one_asset_meets_does_not_stop_the_sweep(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     answer = declared(world, {"a": b"1"})
     world.clock.time += world.ports.settings.upload_seconds + 1
-    monkeypatch.setattr("polyshare.operations.sweep.outbox.deliver", lambda ports: {}["a bug"])
+    monkeypatch.setattr("polyshare.operations.recovery.sweep.outbox.deliver", lambda ports: {}["a bug"])
     with pytest.raises(ExceptionGroup, match="some duties failed"):
         world.sweep()
     assert world.row(assets, answer.id).state == "failed", "it has expired"

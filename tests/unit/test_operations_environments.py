@@ -7,8 +7,8 @@ import pytest
 from polyshare.catalogue.tables import assets
 from polyshare.domain.assets import Kind
 from polyshare.errors import NotFound
-from polyshare.operations.environments import pin
-from polyshare.operations.reserve import reserve
+from polyshare.operations.registration.environments import pin
+from polyshare.operations.registration.reserve import reserve
 from polyshare.sandbox.environment import resolve
 from tests.support.world import ALICE, CAROL, World
 

@@ -22,9 +22,10 @@ from polyshare.domain.hashing import Digest, digest_bytes, hash_bytes
 from polyshare.domain.listing import Contents, Listed, Listing, member, write
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
-from polyshare.operations import register, uploads
-from polyshare.operations.rebuild import rebuild
-from polyshare.operations.status import status
+from polyshare.operations import uploads
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.operations.registration import register
 from polyshare.ports import Bucket, Signed
 from polyshare.transport import folder, packs, tar
 from polyshare.transport.packs import runs

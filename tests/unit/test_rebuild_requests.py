@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from polyshare import api
-from polyshare.operations.rebuild import rebuild
-from polyshare.operations.status import status
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.world import ALICE, Files, World
 
 

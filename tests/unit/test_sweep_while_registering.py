@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.catalogue import Catalogue, outbox, tables
-from polyshare.operations.sweep import sweep
+from polyshare.operations.recovery.sweep import sweep
 from tests.support.world import World
 
 

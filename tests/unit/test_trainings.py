@@ -9,8 +9,8 @@ from polyshare.catalogue import search
 from polyshare.catalogue.tables import assets, audit, jobs, parents
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.jobs.job import RunState
-from polyshare.operations.jobs import channels_of
-from polyshare.operations.status import status
+from polyshare.operations.jobs.requests import channels_of
+from polyshare.operations.reading.status import status
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, World
 
 

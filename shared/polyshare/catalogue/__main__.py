@@ -50,7 +50,7 @@ def _rebuild(database: str) -> str:
 
     from polyshare.bootstrap import build
     from polyshare.catalogue.migrate import check
-    from polyshare.operations.rebuild import rebuild
+    from polyshare.operations.recovery.rebuild import rebuild
     from polyshare.settings import Settings
 
     check(database)

@@ -226,7 +226,7 @@ def older_translations(connection: sa.Connection) -> Iterator[Finding]:
     """Translations for which an upgrade would have had to add readers or delete files."""
     from polyshare.catalogue.migrate import revision_of
     from polyshare.catalogue.tables import REVISION
-    from polyshare.operations.following import undecided
+    from polyshare.operations.governance.following import undecided
 
     if revision_of(connection) == REVISION:
         for case, command in undecided(connection, time.time()):

@@ -14,7 +14,7 @@ from polyshare.bootstrap import build, open_store
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets, inbox_drops, jobs, parents
 from polyshare.errors import Unavailable
-from polyshare.operations.erasure import (
+from polyshare.operations.governance.erasure import (
     ERASURE_COMPLETE,
     PURGED,
     add_stage,
@@ -22,7 +22,7 @@ from polyshare.operations.erasure import (
     has_stage,
     settling_seconds,
 )
-from polyshare.operations.inbox import is_ingested_again
+from polyshare.operations.registration.inbox import is_ingested_again
 from polyshare.ports import Bucket
 from polyshare.sandbox import scratch
 from polyshare.settings import Settings

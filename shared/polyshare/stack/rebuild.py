@@ -17,7 +17,7 @@ from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
-    from polyshare.operations.rebuild import Rebuilt
+    from polyshare.operations.recovery.rebuild import Rebuilt
     from polyshare.settings import Settings
 
 _PATIENCE = 60.0  # seconds: after a crash, the store accepts requests before it has loaded its data
@@ -56,7 +56,7 @@ def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str,
 
 def _rebuilt(settings: Settings, draft: Path) -> Rebuilt:
     from polyshare.bootstrap import build
-    from polyshare.operations.rebuild import rebuild
+    from polyshare.operations.recovery.rebuild import rebuild
 
     _remove(draft)
     ports = build(replace(settings, database=f"sqlite:///{draft}"))

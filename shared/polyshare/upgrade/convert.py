@@ -23,9 +23,10 @@ from polyshare.domain.migrated import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import TooLarge
 from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import MOST_ATTESTATIONS, Record, asset_address, trust_root
-from polyshare.operations import attestations, conformance, journal
+from polyshare.operations import journal
 from polyshare.operations.documents import PERMANENT, files_document
-from polyshare.operations.jobs import inputs_of
+from polyshare.operations.governance import attestations, conformance
+from polyshare.operations.jobs.requests import inputs_of
 from polyshare.sandbox.environment import digest_of, resolve
 from polyshare.translation.translators import GATE
 from polyshare.upgrade.check import checked_files

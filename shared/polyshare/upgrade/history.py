@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.tables import assets, audit, jobs, stages, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import State, Visibility
-from polyshare.operations import reserve
+from polyshare.operations.registration import reserve
 from polyshare.upgrade.convert import current_environment
 from polyshare.upgrade.former import Former, Row
 

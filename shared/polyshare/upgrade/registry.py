@@ -17,8 +17,8 @@ from polyshare.catalogue import migrate, tables
 from polyshare.context import Ports
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, NotFound, TooLarge
-from polyshare.operations.anchor import anchor
-from polyshare.operations.rebuild import rebuild
+from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Bucket, Store, TrustRoot
 from polyshare.settings import Settings
 from polyshare.upgrade.check import check_record

@@ -18,7 +18,7 @@ from typing import Any
 
 from polyshare.domain.assets import ANONYMOUS, Caller, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
-from polyshare.operations.tokens import Login
+from polyshare.operations.governance.tokens import Login
 from polyshare.web.issuer_keys import IssuerKeys
 
 AUDIENCE = "polyshare"

@@ -38,7 +38,7 @@ from polyshare.errors import (
     Unauthenticated,
     Unavailable,
 )
-from polyshare.operations import tokens
+from polyshare.operations.governance import tokens
 from polyshare.settings import read_secret
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.port import Silent, Telemetry

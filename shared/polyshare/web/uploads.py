@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from polyshare import api
-from polyshare.operations.register import confirm, uploading
+from polyshare.operations.registration.register import confirm, uploading
 from polyshare.operations.uploads import sign
 from polyshare.web.function import Answer, Call
 

@@ -14,7 +14,7 @@ from polyshare.domain.assets import Action
 from polyshare.errors import Invalid
 from polyshare.jobs.sizing import Capacity, advice, limits_of
 from polyshare.jobs.steps import Place, perform
-from polyshare.operations.jobs import begin
+from polyshare.operations.jobs.requests import begin
 from polyshare.sandbox import environment, machine
 from polyshare.sandbox.limits import Limits
 from tests.support.job_platform import Platform

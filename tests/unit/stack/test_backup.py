@@ -12,8 +12,8 @@ import sqlalchemy as sa
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import assets
 from polyshare.errors import Misconfigured
-from polyshare.operations.inbox import drops
-from polyshare.operations.rebuild import rebuild
+from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.operations.registration.inbox import drops
 from polyshare.ports import Bucket
 from polyshare.stack.backup import _mirror, _put_all, _recognise, restore
 from polyshare.stack.layout import Layout

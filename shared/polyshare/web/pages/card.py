@@ -8,7 +8,7 @@ from html import escape
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
-from polyshare.operations.fetch_asset import read_file
+from polyshare.operations.reading.fetch_asset import read_file
 
 _SHOWN = 32 * 1024  # characters of Markdown
 

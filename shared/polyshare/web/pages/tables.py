@@ -25,7 +25,7 @@ from polyshare.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.data.report import Report
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
-from polyshare.operations.fetch_asset import read_file
+from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.translation.certificate import Feature
 
 LARGEST_WHOLE = 16 * 1024 * 1024  # bytes, of formats that can't be read from their beginning alone

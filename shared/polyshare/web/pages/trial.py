@@ -13,8 +13,8 @@ from polyshare.api import AssetDocument
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.errors import NotFound, PolyshareError
-from polyshare.operations.fetch_asset import document as document_of
-from polyshare.operations.fetch_asset import note_read, read_file
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.translation.certificate import Feature, decode
 from polyshare.verify.document import files_of
 from polyshare.web.pages import size, tables, views

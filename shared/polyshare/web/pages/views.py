@@ -16,7 +16,7 @@ from polyshare.domain.listing import Listing
 from polyshare.domain.manifest import LIST
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Invalid, Mismatch, NotFound
-from polyshare.operations.fetch_asset import read_file
+from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.verify.document import files_of, signed_by
 from polyshare.verify.signature import fingerprint
 from polyshare.web.pages.card import card_html

@@ -20,7 +20,7 @@ from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict
 from polyshare.operations.access import organisation_of
-from polyshare.operations.names import admit_version
+from polyshare.operations.registration.names import admit_version
 
 SECONDS = 30 * 86_400.0  # until a reservation expires
 SCHEMA = "polyshare/reserved/1"

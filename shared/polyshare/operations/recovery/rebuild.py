@@ -24,14 +24,15 @@ from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.ledger.record import COMPLETED, FAILED, result_digest
-from polyshare.operations import aliases, attestations, journal
-from polyshare.operations.declare import DERIVED
+from polyshare.operations import journal
 from polyshare.operations.documents import PERMANENT
-from polyshare.operations.following import restore_visibilities
-from polyshare.operations.models import was_translated
-from polyshare.operations.recall import forget, queue_revocation
-from polyshare.operations.register import queue_registration
-from polyshare.operations.results import queue_result
+from polyshare.operations.governance import aliases, attestations
+from polyshare.operations.governance.following import restore_visibilities
+from polyshare.operations.governance.recall import forget, queue_revocation
+from polyshare.operations.jobs.results import queue_result
+from polyshare.operations.registration.declare import DERIVED
+from polyshare.operations.registration.models import was_translated
+from polyshare.operations.registration.register import queue_registration
 from polyshare.ports import AssetState
 
 

@@ -18,7 +18,7 @@ from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
 from polyshare.operations.access import find, note
 from polyshare.operations.documents import MOVE
-from polyshare.operations.govern import governed
+from polyshare.operations.governance.govern import governed
 from polyshare.operations.rule import readable
 
 _MOST_MOVES = 1000

@@ -1,6 +1,6 @@
 """Registration: declare, upload, confirm.
 
-1. `operations.declare` stores the request and the list of files to upload (state uploading).
+1. `operations.registration.declare` stores the request and the list of files to upload (state uploading).
 2. `confirm` checks that all files are uploaded and freezes the record and its contract's address (registering). Packs
    of small files are read for this; if that takes long, the client repeats the request.
 3. It then writes the journal and commits the registration with its events (registered, or queued if there is a job).
@@ -33,10 +33,10 @@ from polyshare.errors import Conflict, Erased, NotFound
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import organisation_of
-from polyshare.operations.card import uploaded_card
 from polyshare.operations.documents import links_of, registration_document
-from polyshare.operations.names import check_still_admitted
-from polyshare.operations.reserve import is_reserved
+from polyshare.operations.registration.card import uploaded_card
+from polyshare.operations.registration.names import check_still_admitted
+from polyshare.operations.registration.reserve import is_reserved
 from polyshare.operations.uploads import (
     Stored,
     check_contents,

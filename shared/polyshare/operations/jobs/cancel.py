@@ -14,7 +14,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, State
 from polyshare.errors import Conflict
 from polyshare.operations.access import find_to_govern, note
-from polyshare.operations.results import fail
+from polyshare.operations.jobs.results import fail
 from polyshare.operations.uploads import drop
 
 

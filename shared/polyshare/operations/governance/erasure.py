@@ -12,9 +12,10 @@ from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, files, jobs, multiparts, stages, uploads
 from polyshare.context import Ports
-from polyshare.operations import inbox, journal
+from polyshare.operations import journal
 from polyshare.operations.documents import erased_document
-from polyshare.operations.jobs import uploads_of
+from polyshare.operations.jobs.requests import uploads_of
+from polyshare.operations.registration import inbox
 from polyshare.operations.uploads import below, forget_parts, parts_key, prefix
 from polyshare.ports import Bucket
 

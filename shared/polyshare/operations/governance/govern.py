@@ -15,7 +15,7 @@ from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Role, State,
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
 from polyshare.operations.access import find_to_govern, note, organisation_of
-from polyshare.operations.following import pass_on, wider_translations
+from polyshare.operations.governance.following import pass_on, wider_translations
 from polyshare.operations.rule import models_of, standing
 
 _PAGE = 100

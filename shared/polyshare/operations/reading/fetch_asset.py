@@ -26,9 +26,9 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import find_content, note_reader
-from polyshare.operations.attestations import attestations_of
-from polyshare.operations.jobs import part_digests
-from polyshare.operations.lineage import ancestry
+from polyshare.operations.governance.attestations import attestations_of
+from polyshare.operations.jobs.requests import part_digests
+from polyshare.operations.reading.lineage import ancestry
 from polyshare.operations.uploads import opened_list
 from polyshare.ports import Bucket
 

@@ -18,9 +18,9 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.job import Job as Attempt
 from polyshare.jobs.sizing import limits_of
-from polyshare.operations import job_limits
-from polyshare.operations.jobs import readable_inputs
-from polyshare.operations.results import fail
+from polyshare.operations.jobs.requests import readable_inputs
+from polyshare.operations.jobs.results import fail
+from polyshare.operations.registration import job_limits
 from polyshare.settings import function_url
 from polyshare.telemetry.tracing import continue_trace
 

@@ -15,7 +15,7 @@ from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import LIST, Entry, is_pack
 from polyshare.errors import Conflict, NotFound
 from polyshare.operations.access import find_content, note_reader
-from polyshare.operations.fetch_asset import PARTS
+from polyshare.operations.reading.fetch_asset import PARTS
 from polyshare.ports import Bucket
 from polyshare.transport import tar
 

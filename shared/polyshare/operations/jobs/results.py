@@ -27,11 +27,11 @@ from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import COMPLETED, FAILED
 from polyshare.operations import journal
-from polyshare.operations.declare import manifest_of
 from polyshare.operations.documents import files_document
-from polyshare.operations.inbox import is_replaced
-from polyshare.operations.jobs import authenticate, inputs_of, upload_of, uploads_of
-from polyshare.operations.register import acknowledge, freeze, write_files
+from polyshare.operations.jobs.requests import authenticate, inputs_of, upload_of, uploads_of
+from polyshare.operations.registration.declare import manifest_of
+from polyshare.operations.registration.inbox import is_replaced
+from polyshare.operations.registration.register import acknowledge, freeze, write_files
 from polyshare.operations.uploads import Stored, check_contents, collect, drop
 from polyshare.ports import Bucket, Result
 

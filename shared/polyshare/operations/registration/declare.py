@@ -1,4 +1,4 @@
-"""Declarations: the first step of a registration, see `operations.register`.
+"""Declarations: the first step of a registration, see `operations.registration.register`.
 
 A repeated declaration with the same idempotency key continues the first one.
 """
@@ -25,9 +25,9 @@ from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
 from polyshare.operations.access import organisation_of
-from polyshare.operations.names import admit_version
-from polyshare.operations.register import progress
-from polyshare.operations.reserve import redeem
+from polyshare.operations.registration.names import admit_version
+from polyshare.operations.registration.register import progress
+from polyshare.operations.registration.reserve import redeem
 from polyshare.operations.uploads import open_upload, reusable
 
 # Fields that the registry sets.

@@ -27,13 +27,13 @@ from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.errors import PolyshareError
 from polyshare.jobs.job import RunState
-from polyshare.operations import inbox as drops
-from polyshare.operations.attempts import ATTEMPTS, start
-from polyshare.operations.cancel import abandon
-from polyshare.operations.erasure import finish_erasing
-from polyshare.operations.recall import LEFT_BEHIND, erase_translation
-from polyshare.operations.register import acknowledge
-from polyshare.operations.results import fail, finish
+from polyshare.operations.governance.erasure import finish_erasing
+from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
+from polyshare.operations.jobs.attempts import ATTEMPTS, start
+from polyshare.operations.jobs.cancel import abandon
+from polyshare.operations.jobs.results import fail, finish
+from polyshare.operations.registration import inbox as drops
+from polyshare.operations.registration.register import acknowledge
 from polyshare.telemetry.port import Silent
 
 _LOST_SECONDS = 5.0  # after which an unfinished step, which normally takes milliseconds, counts as lost

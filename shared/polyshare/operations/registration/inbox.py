@@ -33,9 +33,9 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.listing import Dropped, write
 from polyshare.domain.manifest import LIST, Together, check_path
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, TooLarge, Unavailable
-from polyshare.operations.declare import check_metadata
-from polyshare.operations.names import admit_version
-from polyshare.operations.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
+from polyshare.operations.registration.declare import check_metadata
+from polyshare.operations.registration.names import admit_version
+from polyshare.operations.registration.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
 from polyshare.operations.uploads import prefix as blobs_of
 from polyshare.ports import Bucket, Inbox, Listed
 from polyshare.transport.packs import LARGEST_FILE

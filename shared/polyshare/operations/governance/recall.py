@@ -16,13 +16,14 @@ from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Refere
 from polyshare.domain.migrated import is_address
 from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.record import revocation_digest
-from polyshare.operations import attestations, journal
+from polyshare.operations import journal
 from polyshare.operations.access import note
-from polyshare.operations.erasure import finish_erasing
-from polyshare.operations.following import follow, translations_of
-from polyshare.operations.govern import governed, locked
-from polyshare.operations.impact import family, impact
-from polyshare.operations.results import fail
+from polyshare.operations.governance import attestations
+from polyshare.operations.governance.erasure import finish_erasing
+from polyshare.operations.governance.following import follow, translations_of
+from polyshare.operations.governance.govern import governed, locked
+from polyshare.operations.governance.impact import family, impact
+from polyshare.operations.jobs.results import fail
 from polyshare.operations.rule import governable, models, standing, translates
 
 _REGISTRY = Caller("polyshare")

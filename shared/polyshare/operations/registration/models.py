@@ -25,11 +25,11 @@ from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata, check_fields
 from polyshare.errors import Conflict, Erased, Invalid, PolyshareError
-from polyshare.operations import job_limits
 from polyshare.operations.access import check_content, find, organisation_of, partner_of, requester
-from polyshare.operations.declare import Declaration, declare, inline_files, manifest_of
-from polyshare.operations.environments import pin
-from polyshare.operations.register import progress
+from polyshare.operations.registration import job_limits
+from polyshare.operations.registration.declare import Declaration, declare, inline_files, manifest_of
+from polyshare.operations.registration.environments import pin
+from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, is_offered, readable
 from polyshare.settings import Settings
 from polyshare.telemetry.tracing import continue_trace

@@ -15,7 +15,7 @@ from polyshare.domain.assets import COMPLETE, Caller, Kind, Role, State
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
 from polyshare.operations.access import find
-from polyshare.operations.erasure import ERASURE_COMPLETE, has_stage
+from polyshare.operations.governance.erasure import ERASURE_COMPLETE, has_stage
 from polyshare.operations.rule import BY_READER, is_offered, readable, reader, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for

@@ -26,8 +26,8 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.jobs.channels import CODE, channel_files
-from polyshare.operations import job_limits
 from polyshare.operations.access import note_reader, requester
+from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import readable, standing
 from polyshare.operations.uploads import Wanted, key_of, parts_key, sign_parts
 from polyshare.ports import Bucket

@@ -19,13 +19,13 @@ from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.hashing import Digest, Hashed, part_count, part_range
 from polyshare.domain.manifest import Entry, Manifest, check_path
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
-from polyshare.operations import fetch_asset as fetch
-from polyshare.operations import mlaas_api as mlaas
 from polyshare.operations.access import find, has_address, organisation_of
-from polyshare.operations.models import register_imported, register_model
-from polyshare.operations.prove import contract
-from polyshare.operations.register import confirm, uploading
-from polyshare.operations.reserve import details_of, is_reserved, reserve
+from polyshare.operations.compat import mlaas_api as mlaas
+from polyshare.operations.reading import fetch_asset as fetch
+from polyshare.operations.reading.prove import contract
+from polyshare.operations.registration.models import register_imported, register_model
+from polyshare.operations.registration.register import confirm, uploading
+from polyshare.operations.registration.reserve import details_of, is_reserved, reserve
 from polyshare.operations.rule import readable
 from polyshare.operations.uploads import key_of, sign
 from polyshare.ports import Bucket

@@ -28,11 +28,11 @@ from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, TooLarge, Unavailable
 from polyshare.operations.access import organisation_of
-from polyshare.operations.declare import Declaration, declare
-from polyshare.operations.hub import Contents, EntryNotFound, Repository, RevisionNotFound, find, kinds
-from polyshare.operations.jobs import part_digests
-from polyshare.operations.register import acknowledge, confirm, last_version
-from polyshare.operations.reserve import looks_like_an_id, reserve, reserved_name
+from polyshare.operations.compat.hub import Contents, EntryNotFound, Repository, RevisionNotFound, find, kinds
+from polyshare.operations.jobs.requests import part_digests
+from polyshare.operations.registration.declare import Declaration, declare
+from polyshare.operations.registration.register import acknowledge, confirm, last_version
+from polyshare.operations.registration.reserve import looks_like_an_id, reserve, reserved_name
 from polyshare.operations.uploads import in_background, parts_key, prefix, put_inline, start_multiparts
 from polyshare.ports import Bucket
 from polyshare.transport import folder

@@ -17,7 +17,7 @@ from polyshare.domain.assets import Caller
 from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.record import Record, clone_code, trust_root, trust_root_document
 from polyshare.operations.access import find
-from polyshare.operations.fetch_asset import chain
+from polyshare.operations.reading.fetch_asset import chain
 
 _PAGE = 500
 

@@ -22,8 +22,8 @@ from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Erased, Invalid, NotFound, TooLarge
 from polyshare.operations.access import check_content
 from polyshare.operations.access import find as find_named
-from polyshare.operations.fetch_asset import PARTS
-from polyshare.operations.reserve import is_reserved, looks_like_an_id, reserved_name
+from polyshare.operations.reading.fetch_asset import PARTS
+from polyshare.operations.registration.reserve import is_reserved, looks_like_an_id, reserved_name
 from polyshare.operations.uploads import opened_list
 from polyshare.ports import Bucket, Store
 

@@ -1,0 +1,1 @@
+"""The interfaces of other registries: the Hugging Face Hub and MLaaS."""

@@ -1,0 +1,1 @@
+"""Changes after a registration: readers, aliases, attestations, recall; and tokens."""

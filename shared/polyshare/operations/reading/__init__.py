@@ -1,0 +1,1 @@
+"""Status, search, documents, files and proofs of registered assets."""

@@ -1,0 +1,1 @@
+"""From a request or an inbox folder to a record on the ledger."""
