@@ -19,8 +19,8 @@ from typing import Any
 
 from polyshare.errors import PolyshareError
 from polyshare.ledger import artifacts
-from polyshare.ledger.deploy import created_address
-from polyshare.ledger.keys import make_key
+from polyshare.ledger.chain.deploy import created_address
+from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import TrustRoot, Validators
 from polyshare.stack.issuer import issue

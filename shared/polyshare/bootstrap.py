@@ -163,7 +163,7 @@ def _runner(settings: Settings) -> Runner:
 
 
 def _ledger(settings: Settings) -> Ledger:
-    from polyshare.ledger.chain import ChainLedger
+    from polyshare.ledger.chain.writer import ChainLedger
 
     return ChainLedger.from_settings(settings)
 

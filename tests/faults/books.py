@@ -12,7 +12,7 @@ from pathlib import Path
 from polyshare import Client
 from polyshare.api import Listed
 from polyshare.errors import Unavailable
-from polyshare.ledger.read import read_asset, read_registry
+from polyshare.ledger.chain.read import read_asset, read_registry
 from polyshare.ledger.record import revocation_digest
 from tests.faults.load import Ledger
 from tests.support.ledger_world import read_contract_of

@@ -119,7 +119,7 @@ def test_first_response_needs_neither_store_nor_ledger(function: str, path: str,
 def test_prove_reads_the_ledger_without_its_library(tmp_path: Path) -> None:
     program = (
         "import sys\n"
-        "from polyshare.ledger.chain import ChainLedger\n"
+        "from polyshare.ledger.chain.writer import ChainLedger\n"
         "from polyshare.settings import Settings\n"
         "import os\n"
         "ledger = ChainLedger.from_settings(Settings.read(os.environ))\n"

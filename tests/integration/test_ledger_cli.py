@@ -11,7 +11,7 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.client import Client
-from polyshare.ledger.read import check_trust_root
+from polyshare.ledger.chain.read import check_trust_root
 from polyshare.ledger.record import trust_root
 from tests.support.ledger_world import Chain, chain, free_port
 

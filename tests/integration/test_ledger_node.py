@@ -15,10 +15,10 @@ import pytest
 
 from polyshare.domain.assets import Kind
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger import node
-from polyshare.ledger.chain import ChainLedger
-from polyshare.ledger.gas import gas_of_all
-from polyshare.ledger.read import read_asset, read_registry
+from polyshare.ledger.chain.gas import gas_of_all
+from polyshare.ledger.chain.read import read_asset, read_registry
+from polyshare.ledger.chain.writer import ChainLedger
+from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
 from polyshare.ports import Entry, Register

@@ -13,9 +13,9 @@ import httpx
 import pytest
 
 from polyshare.errors import Undecided
-from polyshare.ledger.log import HeaderLog, Witness
-from polyshare.ledger.notes import VerifierKey, check_checkpoint
-from polyshare.ledger.witness import Signer, serve
+from polyshare.ledger.embedded.log import HeaderLog, Witness
+from polyshare.ledger.embedded.witness import Signer, serve
+from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
 from tests.support.ledger_world import Assets, Chain, chain, free_port

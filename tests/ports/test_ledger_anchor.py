@@ -16,8 +16,8 @@ from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import transactions, writes
 from polyshare.domain.assets import Kind
 from polyshare.errors import Unavailable
+from polyshare.ledger.chain.read import read_registry
 from polyshare.ledger.fake import FakeLedger
-from polyshare.ledger.read import read_registry
 from polyshare.ledger.rpc import Nodes
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Ledger, Register

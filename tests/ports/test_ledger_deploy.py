@@ -9,17 +9,17 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, Unavailable
-from polyshare.ledger import node
-from polyshare.ledger.chain import ChainLedger, call_data, is_writer, wait_for_receipt
-from polyshare.ledger.deploy import Step, allow, created_address, deploy, plan, send
-from polyshare.ledger.journal import Journal
-from polyshare.ledger.keys import make_key
-from polyshare.ledger.node import NodeFolder
-from polyshare.ledger.read import check_trust_root, read_registry
+from polyshare.ledger.chain.deploy import Step, allow, created_address, deploy, plan, send
+from polyshare.ledger.chain.keys import make_key
+from polyshare.ledger.chain.read import check_trust_root, read_registry
+from polyshare.ledger.chain.rights import accepting, allowing, read_rights, transferring
+from polyshare.ledger.chain.signing import sign_transaction
+from polyshare.ledger.chain.writer import ChainLedger, call_data, is_writer, wait_for_receipt
+from polyshare.ledger.embedded import node
+from polyshare.ledger.embedded.journal import Journal
+from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rights import accepting, allowing, read_rights, transferring
 from polyshare.ledger.rpc import Nodes, Rpc, hexadecimal
-from polyshare.ledger.signing import sign_transaction
 from polyshare.settings import Settings
 from tests.support.ledger_world import CHAINS, Assets, Chain, Deployed, chain, free_port, qbft, read_contract_of
 

@@ -22,11 +22,11 @@ from moto.server import ThreadedMotoServer
 from polyshare.cli import main
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger.chain import ChainLedger
-from polyshare.ledger.deploy import deploy
-from polyshare.ledger.keys import ORDER
-from polyshare.ledger.kms import KmsSigner
-from polyshare.ledger.signing import find_signer, sign_transaction
+from polyshare.ledger.chain.deploy import deploy
+from polyshare.ledger.chain.keys import ORDER
+from polyshare.ledger.chain.kms import KmsSigner
+from polyshare.ledger.chain.signing import find_signer, sign_transaction
+from polyshare.ledger.chain.writer import ChainLedger
 from tests.support.ledger_world import Assets, Chain, chain, free_port
 
 REGION = "eu-central-1"

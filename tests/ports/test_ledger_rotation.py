@@ -12,10 +12,10 @@ import sqlalchemy as sa
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import transactions
 from polyshare.errors import Misconfigured
-from polyshare.ledger.chain import ChainLedger
-from polyshare.ledger.deploy import deploy, send
-from polyshare.ledger.keys import make_key
-from polyshare.ledger.rights import allowing
+from polyshare.ledger.chain.deploy import deploy, send
+from polyshare.ledger.chain.keys import make_key
+from polyshare.ledger.chain.rights import allowing
+from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.operations.registration.anchor import anchor
 from tests.support.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
 from tests.support.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from polyshare.errors import PolyshareError
-from polyshare.ledger.keys import Key
+from polyshare.ledger.chain.keys import Key
 from polyshare.ledger.rpc import Rpc
 from tests.support.paths import ROOT
 

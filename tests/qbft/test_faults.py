@@ -15,12 +15,12 @@ from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import transactions
 from polyshare.domain.assets import Kind
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger.chain import ChainLedger, call_data, wait_for_receipt
-from polyshare.ledger.deploy import deploy
-from polyshare.ledger.keys import Key, make_key
-from polyshare.ledger.read import asset_state, read_registry
+from polyshare.ledger.chain.deploy import deploy
+from polyshare.ledger.chain.keys import Key, make_key
+from polyshare.ledger.chain.read import asset_state, read_registry
+from polyshare.ledger.chain.signing import sign_transaction
+from polyshare.ledger.chain.writer import ChainLedger, call_data, wait_for_receipt
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
-from polyshare.ledger.signing import sign_transaction
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Register, SystemClock, TrustRoot
 from tests.qbft.network import Network, Validator

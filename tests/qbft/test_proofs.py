@@ -15,9 +15,9 @@ import pytest
 
 from polyshare.api import AssetDocument
 from polyshare.errors import Undecided
-from polyshare.ledger.chain import ChainLedger
-from polyshare.ledger.deploy import deploy
-from polyshare.ledger.keys import make_key
+from polyshare.ledger.chain.deploy import deploy
+from polyshare.ledger.chain.keys import make_key
+from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.ledger.rpc import Rpc
 from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.proof import check_block

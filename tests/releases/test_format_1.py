@@ -22,8 +22,8 @@ from polyshare.client.successor import follow
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Erased, NotFound
-from polyshare.ledger.deploy import deploy
-from polyshare.ledger.keys import make_key
+from polyshare.ledger.chain.deploy import deploy
+from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.ports import Bucket

@@ -24,9 +24,10 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.metadata import Metadata, keccak256
 from polyshare.domain.tree import Tree
-from polyshare.ledger import fake_state, rlp
-from polyshare.ledger.headers import Header
-from polyshare.ledger.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.ledger import fake_state
+from polyshare.ledger.proofs import rlp
+from polyshare.ledger.proofs.headers import Header
+from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
 from polyshare.ledger.record import (
     ATTESTATIONS,
     RESULT,

@@ -21,11 +21,11 @@ from polyshare.catalogue.tables import assets, outbox, stages, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind
 from polyshare.events import HttpBus
-from polyshare.ledger import node
-from polyshare.ledger.chain import ChainLedger
-from polyshare.ledger.deploy import deploy, read_address
-from polyshare.ledger.keys import Key, make_key
-from polyshare.ledger.node import NodeFolder
+from polyshare.ledger.chain.deploy import deploy, read_address
+from polyshare.ledger.chain.keys import Key, make_key
+from polyshare.ledger.chain.writer import ChainLedger
+from polyshare.ledger.embedded import node
+from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.record import Record, asset_address
 from polyshare.ledger.rpc import Nodes, Rpc
 from polyshare.ports import Attestation, Entry, Ledger, Register, Result, Revocation, TrustRoot

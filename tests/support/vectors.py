@@ -13,9 +13,9 @@ from typing import Any
 import msgspec
 
 from polyshare.api import AssetDocument
-from polyshare.ledger.log import Witness
+from polyshare.ledger.embedded.log import Witness
+from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.record import trust_root, trust_root_document
-from polyshare.ledger.witness import Signer, serve
 from polyshare.ports import TrustRoot
 from tests.support.paths import ROOT
 from tests.support.proven_world import World, attestation

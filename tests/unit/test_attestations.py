@@ -15,7 +15,7 @@ from polyshare.catalogue.tables import attestations, audit, writes
 from polyshare.client.signing import sign
 from polyshare.domain.assets import Caller
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unauthenticated
-from polyshare.ledger.headers import Header
+from polyshare.ledger.proofs.headers import Header
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify.attestations import digest, statement
 from polyshare.verify.proof import ProvenState

@@ -18,8 +18,8 @@ from polyshare.errors import Misconfigured
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from polyshare.ledger.deploy import Step
-    from polyshare.ledger.keys import Signer
+    from polyshare.ledger.chain.deploy import Step
+    from polyshare.ledger.chain.keys import Signer
     from polyshare.ledger.rpc import Rpc
     from polyshare.ports import TrustRoot
 
@@ -75,7 +75,7 @@ def ledger() -> None:
 @with_json
 def key(out: Output, key_file: Path | None, kms_key: str | None) -> None:
     """Show the account address of a key. Creates the key file if it doesn't exist."""
-    from polyshare.ledger.keys import make_key
+    from polyshare.ledger.chain.keys import make_key
 
     made = key_file is not None and not kms_key and not key_file.exists()
     signer = make_key(key_file) if key_file is not None and made else _signer(key_file, kms_key)
@@ -111,9 +111,9 @@ def deploy(
     yes: bool,
 ) -> None:
     """Deploy the contracts that are missing on a chain. The key's account owns them."""
-    from polyshare.ledger.deploy import deploy as put
-    from polyshare.ledger.deploy import plan
-    from polyshare.ledger.proofs import validators
+    from polyshare.ledger.chain.deploy import deploy as put
+    from polyshare.ledger.chain.deploy import plan
+    from polyshare.ledger.proofs.prover import validators
     from polyshare.ledger.record import trust_root_document
 
     if to is not None and not to.absolute().parent.is_dir():
@@ -147,8 +147,8 @@ def deploy(
 @with_json
 def show(out: Output, rpc: str | None, trust_root: Path | None) -> None:
     """Check the contracts' code, then show chain, registry, owner and writers."""
-    from polyshare.ledger.read import registry_state
-    from polyshare.ledger.rights import read_rights
+    from polyshare.ledger.chain.read import registry_state
+    from polyshare.ledger.chain.rights import read_rights
 
     with _registry(rpc, trust_root) as (node, root):
         rights, state = read_rights(node, root.registry), registry_state(node, root.registry)
@@ -181,7 +181,7 @@ def _allowing(name: str, allowed: bool, text: str) -> None:
     @_yes
     @with_json
     def command(out: Output, writers: tuple[bytes, ...], **chosen: Any) -> None:
-        from polyshare.ledger.rights import allowing
+        from polyshare.ledger.chain.rights import allowing
 
         _change(out, lambda node, registry, by: allowing(node, registry, by, writers, allowed), **chosen)
 
@@ -199,7 +199,7 @@ _allowing("forbid", False, "Stop accounts from writing. Only the owner can do th
 @with_json
 def transfer(out: Output, to: bytes, **chosen: Any) -> None:
     """Offer the registry to a new owner. You remain the owner until they accept."""
-    from polyshare.ledger.rights import transferring
+    from polyshare.ledger.chain.rights import transferring
 
     _change(out, lambda node, registry, by: transferring(node, registry, by, to), **chosen)
 
@@ -212,7 +212,7 @@ def transfer(out: Output, to: bytes, **chosen: Any) -> None:
 @with_json
 def accept(out: Output, **chosen: Any) -> None:
     """Accept ownership of a registry that was offered to your key's account."""
-    from polyshare.ledger.rights import accepting
+    from polyshare.ledger.chain.rights import accepting
 
     _change(out, accepting, **chosen)
 
@@ -228,7 +228,7 @@ def _change(
     yes: bool,
 ) -> None:
     """List the steps that `find` returns. With `yes`, run them."""
-    from polyshare.ledger.deploy import send
+    from polyshare.ledger.chain.deploy import send
 
     signer = _signer(key_file, kms_key)
     with _registry(rpc, trust_root) as (node, root):
@@ -259,7 +259,7 @@ def _announce(out: Output, node: Rpc, signer: Signer, steps: Sequence[Step], yes
 @contextmanager
 def _registry(rpc: str | None, trust_root: Path | None) -> Iterator[tuple[Rpc, TrustRoot]]:
     """Connect to a deployed ledger. Each node is checked before use."""
-    from polyshare.ledger.read import check_contracts
+    from polyshare.ledger.chain.read import check_contracts
 
     if trust_root is not None:
         root: TrustRoot | None = _read_trust_root(trust_root)
@@ -287,7 +287,7 @@ def _connect(rpc: str | None, admit: Callable[[Rpc], object] | None = None) -> I
 
 
 def _signer(key_file: Path | None, kms_key: str | None) -> Signer:
-    from polyshare.ledger.signing import find_signer
+    from polyshare.ledger.chain.signing import find_signer
 
     signer = find_signer(str(key_file) if key_file else None, kms_key)
     if signer is None:

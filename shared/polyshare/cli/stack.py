@@ -56,7 +56,7 @@ def _served(command: Callable[..., None]) -> Callable[..., None]:
 @_json
 def up(data: str | None, port: int | None, address: Address | None, detach: bool, as_json: bool) -> None:
     """Run a complete registry on this machine: object store, ledger, database, functions and job runner."""
-    from polyshare.ledger.anvil import ensure_anvil
+    from polyshare.ledger.embedded.anvil import ensure_anvil
     from polyshare.stack.layout import Layout
     from polyshare.stack.up import up as run
     from polyshare.stack.up import up_detached

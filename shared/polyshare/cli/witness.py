@@ -33,9 +33,9 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
     The witness must know this registry's log: polyshare trust show prints its key.
     """
     from polyshare.errors import Invalid
-    from polyshare.ledger.log import Witness
-    from polyshare.ledger.node import NodeFolder
-    from polyshare.ledger.notes import VerifierKey
+    from polyshare.ledger.embedded.log import Witness
+    from polyshare.ledger.embedded.node import NodeFolder
+    from polyshare.ledger.proofs.notes import VerifierKey
     from polyshare.stack.layout import Layout
 
     if not url.startswith(("http://", "https://")):
@@ -56,7 +56,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 @with_json
 def list_(out: Output, data: str | None) -> None:
     """List the witnesses of this registry."""
-    from polyshare.ledger.node import NodeFolder
+    from polyshare.ledger.embedded.node import NodeFolder
     from polyshare.stack.layout import Layout
 
     found = NodeFolder.of(Layout.find(data).data).log.witnesses()
@@ -70,7 +70,7 @@ def list_(out: Output, data: str | None) -> None:
 @with_json
 def remove(out: Output, url: str, data: str | None) -> None:
     """No longer ask the witness at URL."""
-    from polyshare.ledger.node import NodeFolder
+    from polyshare.ledger.embedded.node import NodeFolder
     from polyshare.stack.layout import Layout
 
     log = NodeFolder.of(Layout.find(data).data).log
@@ -91,8 +91,8 @@ def run(out: Output, logs: tuple[str, ...], folder: Path, name: str, host: str, 
 
     The folder has the key and what was signed last: keep it, a witness that forgets can be deceived.
     """
-    from polyshare.ledger.notes import VerifierKey
-    from polyshare.ledger.witness import Signer, serve
+    from polyshare.ledger.embedded.witness import Signer, serve
+    from polyshare.ledger.proofs.notes import VerifierKey
 
     signer = Signer(folder, name, [VerifierKey(log) for log in logs])
     with serve(signer, host, port) as server:

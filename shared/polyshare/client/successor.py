@@ -16,8 +16,8 @@ from polyshare.api import Chain
 from polyshare.client.profile import Profile
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import PolyshareError
-from polyshare.ledger import rlp
-from polyshare.ledger.read import check_contracts, selector
+from polyshare.ledger.chain.read import check_contracts, selector
+from polyshare.ledger.proofs import rlp
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Nodes, hexadecimal, octets
 from polyshare.settings import function_url, read_profile

@@ -11,8 +11,8 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, NotFound
 from polyshare.ledger import fake_state
+from polyshare.ledger.chain.gas import gas_of_all
 from polyshare.ledger.fake_state import Contract
-from polyshare.ledger.gas import gas_of_all
 from polyshare.ledger.reasons import Reason
 from polyshare.ledger.record import (
     ATTESTATIONS,

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from polyshare.api import LedgerProof, LogProof, SealedHeader
 from polyshare.domain.metadata import keccak256
 from polyshare.domain.tree import Tree
-from polyshare.ledger import rlp
-from polyshare.ledger.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
-from polyshare.ledger.trie import EMPTY
+from polyshare.ledger.proofs import rlp
+from polyshare.ledger.proofs.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.ledger.proofs.trie import EMPTY
 
 _SECRET = keccak256(b"the fake ledger's log")
 

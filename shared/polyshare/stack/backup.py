@@ -20,7 +20,7 @@ from pathlib import Path
 
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Conflict, Invalid, NotFound
-from polyshare.ledger.node import NodeFolder
+from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.operations.registration.inbox import MARKER, drops
 from polyshare.ports import Bucket, Listed, Store
 from polyshare.settings import Settings

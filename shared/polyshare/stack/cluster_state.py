@@ -119,7 +119,7 @@ def buckets(seen: Seen) -> Iterator[Finding]:
 
 
 def ledger(seen: Seen) -> Iterator[Finding]:
-    from polyshare.ledger.read import check_trust_root
+    from polyshare.ledger.chain.read import check_trust_root
     from polyshare.ledger.record import trust_root
     from polyshare.ledger.rpc import Rpc
 

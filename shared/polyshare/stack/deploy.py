@@ -10,9 +10,9 @@ import sys
 from pathlib import Path
 
 from polyshare.errors import PolyshareError
-from polyshare.ledger import node
-from polyshare.ledger.deploy import deploy
-from polyshare.ledger.keys import make_key
+from polyshare.ledger.chain.deploy import deploy
+from polyshare.ledger.chain.keys import make_key
+from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
 

@@ -71,7 +71,7 @@ def _machine(layout: Layout) -> Iterator[Finding]:
 
 
 def _programs(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.anvil import find_anvil
+    from polyshare.ledger.embedded.anvil import find_anvil
 
     yield Finding("anvil", True, str(find_anvil() or "not installed yet: polyshare up downloads it"))
     try:
@@ -81,7 +81,7 @@ def _programs(layout: Layout) -> Iterator[Finding]:
 
 
 def _sandbox(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.node import isolation
+    from polyshare.ledger.embedded.node import isolation
     from polyshare.sandbox import bubblewrap, container
 
     try:
@@ -169,7 +169,7 @@ def _store(layout: Layout) -> Iterator[Finding]:
 
 
 def _chain(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.read import check_trust_root, read_registry
+    from polyshare.ledger.chain.read import check_trust_root, read_registry
     from polyshare.ledger.record import trust_root
 
     settings = read_json(layout.settings) or {}

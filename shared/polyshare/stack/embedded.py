@@ -18,9 +18,9 @@ from typing import Any
 
 from polyshare.bootstrap import open_store
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
-from polyshare.ledger import node
-from polyshare.ledger.proofs import newest_header
-from polyshare.ledger.read import check_trust_root
+from polyshare.ledger.chain.read import check_trust_root
+from polyshare.ledger.embedded import node
+from polyshare.ledger.proofs.prover import newest_header
 from polyshare.ledger.record import trust_root as read_trust_root
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc

@@ -8,9 +8,9 @@ from pathlib import Path
 
 from polyshare.bootstrap import open_store
 from polyshare.errors import Invalid, Misconfigured, Unavailable
-from polyshare.ledger import node
-from polyshare.ledger.deploy import deploy
-from polyshare.ledger.keys import load_key
+from polyshare.ledger.chain.deploy import deploy
+from polyshare.ledger.chain.keys import load_key
+from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.settings import Settings, sync, write_private

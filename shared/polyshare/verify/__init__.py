@@ -68,8 +68,8 @@ def node_source(url: str, trust_root: TrustRoot) -> ProofSource:
 
 def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
     """Have a node prove the state of an asset's contract, or of the registry."""
-    from polyshare.ledger import proofs
-    from polyshare.ledger.read import check_contracts
+    from polyshare.ledger.chain.read import check_contracts
+    from polyshare.ledger.proofs import prover as proofs
     from polyshare.ledger.rpc import Nodes
 
     since = trust_root.finality.block if isinstance(trust_root.finality, Validators) else 0

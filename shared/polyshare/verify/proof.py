@@ -15,9 +15,9 @@ from polyshare.api import LedgerProof, LogProof, SealedHeader
 from polyshare.domain import tree
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, Mismatch, Undecided
-from polyshare.ledger import rlp, trie
-from polyshare.ledger.headers import Header, confirms, faulty, quorum
-from polyshare.ledger.notes import VerifierKey, check_checkpoint
+from polyshare.ledger.proofs import rlp, trie
+from polyshare.ledger.proofs.headers import Header, confirms, faulty, quorum
+from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ledger.record import ATTESTATIONS, MOST_ATTESTATIONS, RESULT, REVOCATION, attestation_slot
 from polyshare.ports import AssetState, Log, TrustRoot, Validators
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from polyshare.api import AssetDocument, LedgerProof, RelativeResult
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid, Mismatch
-from polyshare.ledger.headers import Header
+from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import FAILED, SCHEMA, SUCCESSOR, record_of
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState

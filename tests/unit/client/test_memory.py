@@ -10,8 +10,8 @@ import pytest
 from polyshare.api import AssetDocument, LedgerProof
 from polyshare.client.memory import Memory
 from polyshare.errors import Mismatch
+from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.fake import FakeLedger
-from polyshare.ledger.log import HeaderLog
 from tests.support.proven_world import World
 
 

@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from polyshare.errors import Unavailable
-from polyshare.ledger import anvil
+from polyshare.ledger.embedded import anvil
 
 FILE = f"/@foundry-rs/anvil-linux-amd64/-/anvil-linux-amd64-{anvil.VERSION}.tgz"
 

@@ -8,8 +8,8 @@ import threading
 import pytest
 
 from polyshare.errors import Misconfigured
-from polyshare.ledger.journal import Journal
-from polyshare.ledger.keys import load_key, make_key
+from polyshare.ledger.chain.keys import load_key, make_key
+from polyshare.ledger.embedded.journal import Journal
 
 
 def test_key_is_created_once_and_readable_only_by_its_owner(tmp_path):

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 from polyshare.domain.assets import Kind
 from polyshare.ledger.fake import FakeLedger
-from polyshare.ledger.proofs import _codes
+from polyshare.ledger.proofs.prover import _codes
 from polyshare.ledger.record import Record, asset_address, clone_code
 from polyshare.ledger.rpc import Rpc, hexadecimal
 

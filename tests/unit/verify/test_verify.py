@@ -19,7 +19,7 @@ from polyshare.domain.listing import Listing
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
 from polyshare.ledger.fake import FakeLedger
-from polyshare.ledger.headers import Header
+from polyshare.ledger.proofs.headers import Header
 from polyshare.ports import TrustRoot
 from polyshare.verify import Check, Outcome, Report
 from polyshare.verify.document import files_of, manifest_of, only

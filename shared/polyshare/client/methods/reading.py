@@ -170,7 +170,7 @@ class Reading(Queries):
         Raises Mismatch if the ledger's log no longer has what it had before, or shows an older state.
         """
         from polyshare.client.memory import Memory
-        from polyshare.ledger.headers import Header
+        from polyshare.ledger.proofs.headers import Header
 
         pinned = self.profile.trust_root()
         finality = pinned.finality if pinned is not None else None

@@ -21,7 +21,7 @@ from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
 from polyshare.catalogue.tables import assets, stages, transactions, writes
 from polyshare.context import Ports
 from polyshare.errors import Unavailable
-from polyshare.ledger.gas import TRANSACTION, gas_of
+from polyshare.ledger.chain.gas import TRANSACTION, gas_of
 from polyshare.ports import Attestation, Entry, Receipt, Register, Result, Revocation, SignedTransaction
 from polyshare.telemetry.tracing import child_of, parse
 

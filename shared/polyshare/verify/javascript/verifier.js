@@ -732,7 +732,7 @@ function checkSeals(proof, header, pinned) {
   return `${count} of ${known.size} validators`
 }
 
-/** The validators after a change. See `confirms` in polyshare.ledger.headers for the reasons. */
+/** The validators after a change. See `confirms` in polyshare.ledger.proofs.headers for the reasons. */
 function changed(change, known) {
   const headers = change.map((one) => readHeader(base64(one.header)))
   const found = headers.map(seals)

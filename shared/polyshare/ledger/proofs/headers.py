@@ -13,7 +13,7 @@ from typing import Any
 
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid
-from polyshare.ledger import rlp
+from polyshare.ledger.proofs import rlp
 
 _HALF_ORDER = 0x7FFFFFFFFFFFFFFFFFFFFFFFFFFFFFFF5D576E7357A4501DDFE92F46681B20A0  # of secp256k1
 _EXTRA = 12

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Forbidden
-from polyshare.ledger.chain import is_writer
-from polyshare.ledger.deploy import Step, allow, check_owner, owner_of, read_address, word
-from polyshare.ledger.read import selector
+from polyshare.ledger.chain.deploy import Step, allow, check_owner, owner_of, read_address, word
+from polyshare.ledger.chain.read import selector
+from polyshare.ledger.chain.writer import is_writer
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
 
 _WRITER_ALLOWED = hexadecimal(keccak256(b"WriterAllowed(address,bool)"))

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured
-from polyshare.ledger.keys import ORDER, Signer, load_key
+from polyshare.ledger.chain.keys import ORDER, Signer, load_key
 from polyshare.ports import SignedTransaction
 
 
@@ -15,7 +15,7 @@ def find_signer(key_file: str | None, kms_key: str | None) -> Signer | None:
     if key_file and kms_key:
         raise Misconfigured(f"two ledger keys are configured, {key_file} and {kms_key} in KMS: remove one")
     if kms_key:
-        from polyshare.ledger.kms import KmsSigner
+        from polyshare.ledger.chain.kms import KmsSigner
 
         return KmsSigner(kms_key)
     return load_key(key_file) if key_file else None

@@ -23,7 +23,7 @@ from pathlib import Path
 from polyshare.api import LogProof
 from polyshare.domain.tree import Tree
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.ledger.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.ledger.proofs.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
 from polyshare.ports import Log
 from polyshare.settings import write_private
 

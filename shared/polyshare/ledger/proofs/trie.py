@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, Mismatch
-from polyshare.ledger import rlp
+from polyshare.ledger.proofs import rlp
 
 EMPTY = keccak256(b"\x80")  # root of a trie without values
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger.keys import address_of
+from polyshare.ledger.chain.keys import address_of
 
 # The DER of a secp256k1 public key (SubjectPublicKeyInfo, RFC 5480) starts with this; its point follows.
 _DER_PREFIX = bytes.fromhex("3056301006072a8648ce3d020106052b8104000a034200")

@@ -14,17 +14,17 @@ from typing import Any
 from polyshare.api import LedgerProof
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured, Mismatch
-from polyshare.ledger import proofs
-from polyshare.ledger.gas import gas_of_all
-from polyshare.ledger.journal import Journal
-from polyshare.ledger.keys import Signer
-from polyshare.ledger.log import HeaderLog
-from polyshare.ledger.node import NodeFolder
-from polyshare.ledger.read import asset_state, check_contracts, selector
+from polyshare.ledger.chain.gas import gas_of_all
+from polyshare.ledger.chain.keys import Signer
+from polyshare.ledger.chain.read import asset_state, check_contracts, selector
+from polyshare.ledger.chain.signing import find_signer, nonce_of, sign_transaction
+from polyshare.ledger.embedded.journal import Journal
+from polyshare.ledger.embedded.log import HeaderLog
+from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.proofs import prover as proofs
 from polyshare.ledger.reasons import Reason
 from polyshare.ledger.record import trust_root
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal, octets
-from polyshare.ledger.signing import find_signer, nonce_of, sign_transaction
 from polyshare.ports import (
     AssetState,
     Attestation,

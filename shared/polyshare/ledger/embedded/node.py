@@ -21,9 +21,9 @@ from pathlib import Path
 from urllib.parse import quote
 
 from polyshare.errors import PolyshareError, Unavailable
-from polyshare.ledger.anvil import ensure_anvil
-from polyshare.ledger.journal import Journal
-from polyshare.ledger.log import HeaderLog
+from polyshare.ledger.embedded.anvil import ensure_anvil
+from polyshare.ledger.embedded.journal import Journal
+from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
 from polyshare.settings import sync
 

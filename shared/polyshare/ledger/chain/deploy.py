@@ -15,12 +15,12 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Conflict, Forbidden, Mismatch, Unavailable
 from polyshare.ledger import artifacts
-from polyshare.ledger.chain import is_writer, nonce_at, send_raw, wait_for_receipt
-from polyshare.ledger.journal import Journal
-from polyshare.ledger.keys import Signer
-from polyshare.ledger.read import check_contracts, selector
+from polyshare.ledger.chain.keys import Signer
+from polyshare.ledger.chain.read import check_contracts, selector
+from polyshare.ledger.chain.signing import sign_transaction
+from polyshare.ledger.chain.writer import is_writer, nonce_at, send_raw, wait_for_receipt
+from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.rpc import Rpc, hexadecimal, octets
-from polyshare.ledger.signing import sign_transaction
 from polyshare.ports import TrustRoot
 
 _MOST_SENT = 500  # search at most this many transactions of a key for its registry

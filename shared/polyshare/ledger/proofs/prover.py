@@ -8,7 +8,7 @@ from polyshare.api import LedgerProof, SealedHeader
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.ledger.headers import Header, confirms, faulty, seal_keys
+from polyshare.ledger.proofs.headers import Header, confirms, faulty, seal_keys
 from polyshare.ledger.record import (
     ATTESTATIONS,
     MOST_ATTESTATIONS,

@@ -1,0 +1,1 @@
+"""Reading, writing and deploying the contracts through a node, and the keys for that."""

@@ -1,0 +1,1 @@
+"""The chain of one machine: anvil, its journal, and the log that vouches for its blocks."""

@@ -1,0 +1,1 @@
+"""The parts of a proof: block headers, tries and signed checkpoints."""
