@@ -23,8 +23,8 @@ from polyshare.ledger.chain.deploy import created_address
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import TrustRoot, Validators
-from polyshare.stack.issuer import issue
-from polyshare.stack.weed import identity, roles
+from polyshare.stack.embedded.issuer import issue
+from polyshare.stack.seaweedfs.weed import identity, roles
 
 VALIDATORS = 4
 GAS_LIMIT = 20_000_000  # a full block must be filled well inside its period, or GoQuorum proposes empty ones

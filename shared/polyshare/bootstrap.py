@@ -182,6 +182,6 @@ def _inbox_credentials(settings: Settings, organisation: str) -> InboxCredential
         raise Misconfigured("inbox credentials need a role: set POLYSHARE_INBOX_ROLE (docs/deploy.md)")
     from pathlib import Path
 
-    from polyshare.stack.inbox_keys import inbox_credentials
+    from polyshare.stack.seaweedfs.inbox_keys import inbox_credentials
 
     return inbox_credentials(Path(settings.data), settings, organisation)

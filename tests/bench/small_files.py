@@ -164,7 +164,7 @@ def _show(what: str, found: Cost, running: Stack) -> None:
     functions = max(
         process.memory_info().rss
         for process in psutil.process_iter()
-        if "polyshare.stack.app:create" in _words(process)
+        if "polyshare.stack.embedded.app:create" in _words(process)
     )
     engine = sa.create_engine(f"sqlite:///{running.layout.database}")
     with engine.connect() as connection:

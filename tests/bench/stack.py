@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.client import Client, Profile
+from polyshare.stack.embedded.up import down, up_detached
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.up import down, up_detached
 
 
 @dataclass(frozen=True, slots=True)

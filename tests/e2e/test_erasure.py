@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.operations.governance.erasure import ERASURE_COMPLETE, PURGED
-from polyshare.stack.weed import index_draft
+from polyshare.stack.seaweedfs.weed import index_draft
 from tests.support.machine import PARTS, Machine, s3, wait_until
 
 pytestmark = pytest.mark.slow

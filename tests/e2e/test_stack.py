@@ -18,11 +18,11 @@ import httpx
 import psutil
 import pytest
 
-from polyshare.stack.doctor import examine
-from polyshare.stack.embedded import holder
+from polyshare.stack.doctor.machine import examine
+from polyshare.stack.embedded.parts import holder
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.weed import remove_sockets
+from polyshare.stack.seaweedfs.weed import remove_sockets
 
 PARTS = ("store", "chain", "functions", "runner")
 

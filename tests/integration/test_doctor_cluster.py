@@ -12,8 +12,8 @@ import pytest
 from polyshare.cli import main
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.stack.cluster import examine_cluster
-from polyshare.stack.doctor import Finding
+from polyshare.stack.doctor.cluster import examine_cluster
+from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 from tests.support import cluster_api
 

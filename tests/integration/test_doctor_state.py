@@ -15,8 +15,8 @@ from moto.server import ThreadedMotoServer
 from polyshare.catalogue import migrate
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.ledger.record import trust_root_document
-from polyshare.stack.cluster_state import Seen, buckets, database, ledger
-from polyshare.stack.doctor import Finding
+from polyshare.stack.doctor.cluster_state import Seen, buckets, database, ledger
+from polyshare.stack.doctor.machine import Finding
 from tests.support import postgres_server
 from tests.support.cluster_api import api_server
 from tests.support.ledger_world import chain, free_port

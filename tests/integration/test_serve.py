@@ -24,7 +24,7 @@ from polyshare.catalogue import Catalogue, migrate, tables
 from polyshare.domain.hashing import digest_bytes
 from polyshare.events import ASSET_REGISTERED
 from polyshare.ledger.record import trust_root_document
-from polyshare.stack import weed
+from polyshare.stack.seaweedfs import weed
 from tests.support import seaweedfs
 from tests.support.ledger_world import Assets, chain, states
 from tests.support.postgres_server import MakeDatabase

@@ -22,9 +22,9 @@ from botocore.parsers import ResponseParserError
 from polyshare.api import InboxCredentials
 from polyshare.errors import Invalid, Misconfigured, Unavailable
 from polyshare.settings import Settings
-from polyshare.stack import weed
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import inner_ports
+from polyshare.stack.seaweedfs import weed
 from polyshare.store.inbox_session import inbox_session
 from polyshare.store.keys import Key, StaticCredentials
 from polyshare.store.sign import Signer

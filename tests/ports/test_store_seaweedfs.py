@@ -24,12 +24,12 @@ from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
 from polyshare.errors import Invalid
-from polyshare.stack import weed
-from polyshare.stack.inbox_keys import InboxKeys
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import inner_ports
 from polyshare.stack.processes import Supervisor
+from polyshare.stack.seaweedfs import weed
+from polyshare.stack.seaweedfs.inbox_keys import InboxKeys
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 

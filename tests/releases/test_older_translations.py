@@ -11,7 +11,7 @@ import pytest
 from polyshare.catalogue.migrate import upgrade
 from polyshare.errors import Erased
 from polyshare.ports import Bucket
-from polyshare.stack.doctor import older_translations
+from polyshare.stack.doctor.machine import older_translations
 from tests.security.test_recall import readers, rebuilt
 from tests.support import releases
 from tests.support.world import World

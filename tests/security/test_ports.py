@@ -10,7 +10,7 @@ import httpx
 import psutil
 import pytest
 
-from polyshare.stack.app import create
+from polyshare.stack.embedded.app import create
 from polyshare.stack.layout import read_json, write_json
 from tests.support.machine import Machine
 

@@ -18,10 +18,10 @@ import psutil
 
 from polyshare import Client
 from polyshare.client import Profile
-from polyshare.stack.embedded import holder
+from polyshare.stack.embedded.parts import holder
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import is_free
-from polyshare.stack.weed import remove_sockets
+from polyshare.stack.seaweedfs.weed import remove_sockets
 from tests.support.paths import CACHE
 
 if TYPE_CHECKING:

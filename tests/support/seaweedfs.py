@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.ports import Bucket, Signed
-from polyshare.stack import weed
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import inner_ports
 from polyshare.stack.processes import Supervisor
+from polyshare.stack.seaweedfs import weed
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.s3 import S3Store
 

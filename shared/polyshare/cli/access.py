@@ -53,8 +53,8 @@ def login(
 ) -> None:
     """Log in to a registry: saves its address and your token for the other commands."""
     from polyshare.client.profile import Profile, profile_path, save_profile
+    from polyshare.stack.embedded.profile import ORGANISATION, ROLE, USER, keep_signers, make_profile
     from polyshare.stack.layout import Layout, read_json
-    from polyshare.stack.profile import ORGANISATION, ROLE, USER, keep_signers, make_profile
 
     path = save or profile_path(os.environ)
     if url is not None:
@@ -196,8 +196,8 @@ def web(only_print: bool, as_json: bool) -> None:
 def invite(user: str, data: str | None, organisation: str, role: str, days: float, as_json: bool) -> None:
     """Print a command that logs USER in to this registry. It works once, within a week."""
     from polyshare.client import Client
+    from polyshare.stack.embedded.profile import make_profile
     from polyshare.stack.layout import Layout, read_json
-    from polyshare.stack.profile import make_profile
 
     layout = Layout.find(data)
     theirs = make_profile(layout, user, {organisation: role}, days * 86_400)
@@ -219,8 +219,8 @@ def join(as_json: bool) -> None:
     """
     from polyshare.client.join import accept
     from polyshare.client.profile import keep_profile, profile_path, save_profile
+    from polyshare.stack.embedded.profile import keep_signers
     from polyshare.stack.layout import read_json
-    from polyshare.stack.profile import keep_signers
 
     path = profile_path(os.environ)
     link = click.prompt("link", err=True) if sys.stdin.isatty() else sys.stdin.readline()

@@ -16,8 +16,8 @@ from polyshare.cli.output import Bars, echo, echo_json, style
 from polyshare.errors import Invalid
 
 if TYPE_CHECKING:
-    from polyshare.stack.caddy import Address
-    from polyshare.stack.up import Running
+    from polyshare.stack.embedded.caddy import Address
+    from polyshare.stack.embedded.up import Running
 
 _data = click.option(
     "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
@@ -42,7 +42,7 @@ def _served(command: Callable[..., None]) -> Callable[..., None]:
     )
     @wraps(command)
     def act(host: str | None, https_port: int, certificate: str, **others: Any) -> None:
-        from polyshare.stack.caddy import Address
+        from polyshare.stack.embedded.caddy import Address
 
         command(address=None if host is None else Address(host, https_port, certificate), **others)
 
@@ -57,9 +57,9 @@ def _served(command: Callable[..., None]) -> Callable[..., None]:
 def up(data: str | None, port: int | None, address: Address | None, detach: bool, as_json: bool) -> None:
     """Run a complete registry on this machine: object store, ledger, database, functions and job runner."""
     from polyshare.ledger.embedded.anvil import ensure_anvil
+    from polyshare.stack.embedded.up import up as run
+    from polyshare.stack.embedded.up import up_detached
     from polyshare.stack.layout import Layout
-    from polyshare.stack.up import up as run
-    from polyshare.stack.up import up_detached
 
     layout = Layout.find(data)
     ensure_anvil(None if as_json else Bars())
@@ -84,8 +84,8 @@ def up(data: str | None, port: int | None, address: Address | None, detach: bool
 @_json
 def down(data: str | None, as_json: bool) -> None:
     """Stop the registry that runs in the background, and remove erased data from the disk."""
+    from polyshare.stack.embedded.up import down as end
     from polyshare.stack.layout import Layout
-    from polyshare.stack.up import down as end
 
     layout = Layout.find(data)
     ended = end(layout, _ignore if as_json else _log)
@@ -102,12 +102,12 @@ def down(data: str | None, as_json: bool) -> None:
 @_json
 def doctor(data: str | None, cluster: bool, namespace: str | None, as_json: bool) -> None:
     """Find problems of this machine and its registry, and say how to fix them. Exit code 1 if there are any."""
-    from polyshare.stack.doctor import examine
+    from polyshare.stack.doctor.machine import examine
     from polyshare.stack.layout import Layout
 
     if cluster:
         from polyshare.jobs.argo.kubernetes import KubernetesApi
-        from polyshare.stack.cluster import examine_cluster
+        from polyshare.stack.doctor.cluster import examine_cluster
 
         findings = examine_cluster(lambda: KubernetesApi.of_kubeconfig(namespace or "polyshare"))
     elif namespace is not None:
@@ -132,8 +132,8 @@ def doctor(data: str | None, cluster: bool, namespace: str | None, as_json: bool
 @_json
 def rebuild(data: str | None, as_json: bool) -> None:
     """Rebuild the database from the object store and the ledger. Stop the registry first."""
+    from polyshare.stack.embedded.rebuild import rebuild_database
     from polyshare.stack.layout import Layout
-    from polyshare.stack.rebuild import rebuild_database
 
     layout = Layout.find(data)
     counts = rebuild_database(layout, say=_ignore if as_json else _log)
@@ -156,7 +156,7 @@ def service() -> None:
 @_json
 def install(data: str | None, port: int | None, address: Address | None, only_print: bool, as_json: bool) -> None:
     """Start the registry now and with the machine. As root, it gets a user and /var/lib/polyshare of its own."""
-    from polyshare.stack.service import Service, default_data
+    from polyshare.stack.embedded.service import Service, default_data
 
     wanted = Service(default_data(data), port, address)
     path = None if only_print else wanted.install()
@@ -173,7 +173,7 @@ def install(data: str | None, port: int | None, address: Address | None, only_pr
 @_json
 def remove(as_json: bool) -> None:
     """Stop the registry, and don't start it with the machine. Its data stay."""
-    from polyshare.stack.service import remove as run
+    from polyshare.stack.embedded.service import remove as run
 
     removed = run()
     if as_json:
@@ -191,7 +191,7 @@ def backup(folder: Path, data: str | None, as_json: bool) -> None:
 
     The copy contains all keys of the registry: keep it as safe as the registry.
     """
-    from polyshare.stack.backup import back_up
+    from polyshare.stack.embedded.backup import back_up
     from polyshare.stack.layout import Layout
 
     done = back_up(Layout.find(data), folder.absolute(), say=_ignore if as_json else _log)
@@ -207,7 +207,7 @@ def backup(folder: Path, data: str | None, as_json: bool) -> None:
 @_json
 def restore(folder: Path, data: str | None, as_json: bool) -> None:
     """Make a registry on this machine from a backup in FOLDER."""
-    from polyshare.stack.backup import restore as run
+    from polyshare.stack.embedded.backup import restore as run
     from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)

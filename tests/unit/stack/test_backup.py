@@ -15,7 +15,7 @@ from polyshare.errors import Misconfigured
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration.inbox import drops
 from polyshare.ports import Bucket
-from polyshare.stack.backup import _mirror, _put_all, _recognise, restore
+from polyshare.stack.embedded.backup import _mirror, _put_all, _recognise, restore
 from polyshare.stack.layout import Layout
 from polyshare.store.memory import MemoryStore
 from tests.support.world import ADMIN, World, rebuilt_on

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import httpx
 
-from polyshare.stack.caddy import Address
+from polyshare.stack.embedded.caddy import Address
 
 
 def test_address_is_written_as_clients_send_it() -> None:

@@ -15,10 +15,10 @@ from polyshare.client import Client
 from polyshare.client.profile import save_profile
 from polyshare.domain.assets import Role
 from polyshare.errors import Invalid, Misconfigured, Unauthenticated, Unavailable
-from polyshare.stack.issuer import issue
+from polyshare.stack.embedded.issuer import issue
+from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
-from polyshare.stack.profile import make_profile, save_as_current
 from polyshare.web.auth import Authenticator, Issuer
 from tests.support.http_server import listening
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.stack.caddy import Address
+from polyshare.stack.embedded.caddy import Address
+from polyshare.stack.embedded.service import Service
 from polyshare.stack.layout import Layout
-from polyshare.stack.service import Service
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="this machine has no systemd")

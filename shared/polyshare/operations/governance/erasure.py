@@ -1,6 +1,6 @@
 """Deletion of what erased assets leave in the store, the journal and the inbox.
 
-On the embedded stack, `stack.purge` then removes the deleted bytes from the disk, and completes the erasure.
+On the embedded stack, `stack.embedded.purge` then removes the deleted bytes from the disk, and completes the erasure.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from polyshare.errors import Invalid, Misconfigured
 from polyshare.stack import listening
 from polyshare.stack.layout import Layout, write_json
 from polyshare.stack.processes import Service, Spawn
-from polyshare.stack.weed import BUCKETS
+from polyshare.stack.seaweedfs.weed import BUCKETS
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ def service(layout: Layout, address: Address, ports: Mapping[str, int], function
     folder = layout.data / "caddy"
     folder.mkdir(mode=0o700, exist_ok=True)
     write_json(folder / "caddy.json", _configuration(address, ports, functions_port))
-    own = layout.data / "bin/caddy"  # with the right to open port 443, see stack/service.py
+    own = layout.data / "bin/caddy"  # with the right to open port 443, see stack/embedded/service.py
     command = [str(own) if own.exists() else find(), "run", "--config", "caddy.json"]
 
     def start(spawn: Spawn) -> object:

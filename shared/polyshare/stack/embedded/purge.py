@@ -26,10 +26,11 @@ from polyshare.operations.registration.inbox import is_ingested_again
 from polyshare.ports import Bucket
 from polyshare.sandbox import scratch
 from polyshare.settings import Settings
-from polyshare.stack import listening, weed
-from polyshare.stack.compaction import Compaction
+from polyshare.stack import listening
 from polyshare.stack.layout import Layout
 from polyshare.stack.processes import Supervisor
+from polyshare.stack.seaweedfs import weed
+from polyshare.stack.seaweedfs.compaction import Compaction
 
 _ERASED = sa.select(assets).where(assets.c.erased.is_not(None))
 _PENDING = _ERASED.where(assets.c.erase_again.is_not(None), ~has_stage(assets.c.id, PURGED))

@@ -24,10 +24,10 @@ def create() -> Starlette:
     """The ASGI application that `uvicorn --factory` runs; its settings come from the environment."""
     from functions_framework.aio import create_asgi_app
 
-    from polyshare.stack.issuer import issuer_routes
+    from polyshare.stack.embedded.issuer import issuer_routes
+    from polyshare.stack.embedded.relay import relay_routes
     from polyshare.stack.layout import Layout
-    from polyshare.stack.relay import relay_routes
-    from polyshare.stack.webhook import notification_routes
+    from polyshare.stack.seaweedfs.webhook import notification_routes
 
     settings = Settings.read(os.environ)
     make: Callable[[str, str, str], Starlette] = create_asgi_app

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.errors import Unavailable
 from polyshare.stack import listening
-from polyshare.stack.embedded import Stack, hold
+from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
 

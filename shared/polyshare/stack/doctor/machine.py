@@ -15,10 +15,11 @@ import sqlalchemy as sa
 from sqlalchemy.exc import SQLAlchemyError
 
 from polyshare.errors import PolyshareError
-from polyshare.stack import listening, weed
-from polyshare.stack.embedded import holder
+from polyshare.stack import listening
+from polyshare.stack.embedded.parts import holder
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.seaweedfs import weed
 
 _ENOUGH_SPACE = 2 * 1024**3  # bytes
 _ENOUGH_MEMORY = 1024**3  # bytes

@@ -25,13 +25,15 @@ from polyshare.ledger.record import trust_root as read_trust_root
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.settings import Settings
-from polyshare.stack import caddy, listening, weed
-from polyshare.stack.caddy import Address
+from polyshare.stack import listening
+from polyshare.stack.embedded import caddy
+from polyshare.stack.embedded.caddy import Address
+from polyshare.stack.embedded.issuer import issuer_url
 from polyshare.stack.formats import write_format
-from polyshare.stack.issuer import issuer_url
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.processes import Service, Spawn, Supervisor
+from polyshare.stack.seaweedfs import weed
 from polyshare.stack.timer import Timer, post_sweep
 
 _OWN = ("database", "s3_endpoint")  # instead of the embedded ones
@@ -269,7 +271,7 @@ class Stack:
 
     def _deploy(self) -> None:
         """Deploy the contracts to the new chain. The trust root is written last and marks the folder as initialised."""
-        command = [sys.executable, "-m", "polyshare.stack.deploy", str(self.layout.data)]
+        command = [sys.executable, "-m", "polyshare.stack.embedded.deploy", str(self.layout.data)]
         done = subprocess.run(
             command, env=_environ(), capture_output=True, text=True, timeout=_DEPLOY_SECONDS, check=False
         )
@@ -281,7 +283,7 @@ class Stack:
         write_json(self.layout.trust_root, json.loads(done.stdout))
 
     def _functions(self) -> Service:
-        command = [sys.executable, "-m", "uvicorn", "--factory", "polyshare.stack.app:create"]
+        command = [sys.executable, "-m", "uvicorn", "--factory", "polyshare.stack.embedded.app:create"]
         command += ["--host", listening.HOST, "--port", str(self.functions_port), "--log-level", "warning"]
         command += ["--http", "polyshare.web.connection:Connection"]
         command += ["--no-access-log", "--no-server-header", "--no-proxy-headers", "--timeout-graceful-shutdown", "10"]

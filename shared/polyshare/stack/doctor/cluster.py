@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator, Mapping
 from polyshare import events
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.jobs.argo.kubernetes import PODS, SECRETS, KubernetesApi, Object, kind
-from polyshare.stack.cluster_state import Seen, buckets, database, environ, ledger
-from polyshare.stack.doctor import Finding
-from polyshare.stack.forward import readiness
+from polyshare.stack.doctor.cluster_state import Seen, buckets, database, environ, ledger
+from polyshare.stack.doctor.forward import readiness
+from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 
 _DEPLOYMENTS = kind("apps/v1", "deployments")

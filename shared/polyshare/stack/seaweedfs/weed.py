@@ -26,7 +26,7 @@ from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.listening import HOST
 from polyshare.stack.processes import Service, Spawn
-from polyshare.stack.webhook import PATH
+from polyshare.stack.seaweedfs.webhook import PATH
 
 REGION = "us-east-1"
 BUCKETS = {"blobs": "polyshare-blobs", "journal": "polyshare-journal", "inbox": "polyshare-inbox"}

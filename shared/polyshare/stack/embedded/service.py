@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Misconfigured
-from polyshare.stack import caddy
-from polyshare.stack.caddy import Address
+from polyshare.stack.embedded import caddy
+from polyshare.stack.embedded.caddy import Address
 from polyshare.stack.layout import Layout
 
 _NAME, _USER = "polyshare.service", "polyshare"

@@ -18,9 +18,10 @@ from pathlib import Path
 
 from polyshare.errors import Unavailable
 from polyshare.settings import sync, write_private
-from polyshare.stack import listening, weed
+from polyshare.stack import listening
 from polyshare.stack.layout import Layout
 from polyshare.stack.processes import Supervisor, start_child
+from polyshare.stack.seaweedfs import weed
 
 _SECONDS = 1800.0  # for one command
 _LOADING_SECONDS = 60.0  # until a new master knows all volumes

@@ -16,11 +16,11 @@ from types import FrameType
 from polyshare.client.profile import profile_path, save_profile
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.stack import listening
-from polyshare.stack.caddy import Address
-from polyshare.stack.embedded import Stack, hold, holder, wait_until_free
+from polyshare.stack.embedded.caddy import Address
+from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
+from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.formats import FORMAT, check_format, format_of
 from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.profile import make_profile, save_as_current
 
 _TICK = 0.1  # seconds
 _START_SECONDS = 180.0
@@ -77,7 +77,7 @@ def up_detached(layout: Layout, port: int | None, address: Address | None = None
     error_reader, error_writer = os.pipe()
     with log.open("ab") as output:
         process = subprocess.Popen(
-            [sys.executable, "-m", "polyshare.stack.up", str(layout.data), str(port or 0), str(error_writer)]
+            [sys.executable, "-m", "polyshare.stack.embedded.up", str(layout.data), str(port or 0), str(error_writer)]
             + ([address.host, str(address.port), address.certificate] if address else []),
             stdin=subprocess.DEVNULL,
             stdout=output,
@@ -120,7 +120,7 @@ def down(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool
 
 
 def _supervise(stack: Stack) -> None:
-    from polyshare.stack.purge import Purge
+    from polyshare.stack.embedded.purge import Purge
 
     due = time.monotonic() + _LOOK_SECONDS
     purge = None
@@ -141,7 +141,7 @@ def _supervise(stack: Stack) -> None:
 def _purge_stopped(layout: Layout, say: Callable[[str], None]) -> None:
     from sqlalchemy.exc import DBAPIError
 
-    from polyshare.stack.purge import Purge
+    from polyshare.stack.embedded.purge import Purge
 
     with ExitStack() as opened:
         try:
@@ -218,7 +218,7 @@ def _ending_by_signal() -> Iterator[None]:
 
 
 def main() -> None:
-    """The background process: `python -m polyshare.stack.up DATA PORT FD [HOST PORT CERTIFICATE]`.
+    """The background process: `python -m polyshare.stack.embedded.up DATA PORT FD [HOST PORT CERTIFICATE]`.
 
     Writes errors to the file descriptor FD.
     """

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from polyshare.client.profile import profile_path, save_profile
 from polyshare.errors import Misconfigured
-from polyshare.stack.issuer import issue
+from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import HOST

@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 from polyshare.errors import Conflict, NotFound, PolyshareError
 from polyshare.jobs.argo.kubernetes import SECRETS, KubernetesApi, Object
 from polyshare.settings import Settings
-from polyshare.stack.doctor import Finding, older_translations
-from polyshare.stack.forward import reach
+from polyshare.stack.doctor.forward import reach
+from polyshare.stack.doctor.machine import Finding, older_translations
 
 _OLD_BLOCK = 120.0  # seconds
 

@@ -25,10 +25,10 @@ from polyshare.operations.registration.inbox import MARKER, drops
 from polyshare.ports import Bucket, Listed, Store
 from polyshare.settings import Settings
 from polyshare.stack import listening
-from polyshare.stack.embedded import Stack, check_embedded, hold, holder
+from polyshare.stack.embedded.parts import Stack, check_embedded, hold, holder
+from polyshare.stack.embedded.rebuild import rebuild_database
 from polyshare.stack.formats import FORMAT, check_format, format_of, write_format
 from polyshare.stack.layout import Layout
-from polyshare.stack.rebuild import rebuild_database
 from polyshare.store.inbox import StoreInbox
 
 _FILES = ("store/conf/s3.json", "trust_root.json", "jwks.json", "ports.json")  # the first has the keys of inboxes

@@ -16,7 +16,7 @@ from polyshare.domain.assets import check_name
 from polyshare.errors import Misconfigured, Unavailable
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
-from polyshare.stack.weed import identities_path, identity
+from polyshare.stack.seaweedfs.weed import identities_path, identity
 
 if TYPE_CHECKING:
     from polyshare.api import InboxCredentials

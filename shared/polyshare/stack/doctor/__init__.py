@@ -1,0 +1,1 @@
+"""`polyshare doctor`: checks of a machine or a cluster."""

@@ -1,0 +1,1 @@
+"""Starting, serving, saving and stopping a registry on one machine."""

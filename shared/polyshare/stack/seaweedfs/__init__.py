@@ -1,0 +1,1 @@
+"""The embedded object store: its process, keys, notifications and compaction."""
