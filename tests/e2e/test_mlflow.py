@@ -137,7 +137,7 @@ def test_trained_models_are_loaded_as_their_translation(stack: Machine, tmp_path
 
     import mlflow  # noqa: F401 - it loads the plugin
 
-    from polyshare.client.mlflow import _Loadable
+    from polyshare.client.integrations.mlflow import _Loadable
 
     with Lying(stack.client().profile) as client, pytest.raises(Mismatch, match="made from another model"):
         _Loadable(client, "local/victim")

@@ -11,7 +11,7 @@ import fsspec
 import pandas
 import pytest
 
-from polyshare.client.filesystem import FileSystem
+from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Invalid
 from tests.support.machine import Machine

@@ -5,7 +5,7 @@ import pytest
 import yaml
 
 from polyshare import Client
-from polyshare.client.filesystem import FileSystem
+from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.errors import Conflict, NotFound
 from tests.support.parcels import HEADER, changed, parcels, text, write
 from tests.support.translation.workshop import run

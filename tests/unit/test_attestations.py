@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from polyshare import api
 from polyshare.catalogue.tables import attestations, audit, writes
-from polyshare.client.signing import sign
+from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unauthenticated
 from polyshare.ledger.proofs.headers import Header

@@ -20,7 +20,7 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, audit
-from polyshare.client.signing import sign
+from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
 from polyshare.jobs.fake import entry_of

@@ -112,7 +112,8 @@ def _remote(
 
 def _sign_in(url: str, authority: str) -> dict[str, Any]:
     """Sign in with a browser, here or on another device, if the registry has an issuer for people."""
-    from polyshare.client import Client, Profile, session
+    from polyshare.client import Client, Profile
+    from polyshare.client.auth import session
 
     def show(page: str, code: str) -> None:
         echo(f"open {page}", err=True)
@@ -176,7 +177,7 @@ def revoke(out: Output, name: str, organisation: str | None) -> None:
 def web(only_print: bool, as_json: bool) -> None:
     """Open the registry's page in a browser, signed in as you. The link works once, within two minutes."""
     from polyshare.client import Client
-    from polyshare.client.browser import open_link
+    from polyshare.client.auth.browser import open_link
 
     with Client() as client:
         link = client.web_link()

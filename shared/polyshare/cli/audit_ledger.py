@@ -16,7 +16,7 @@ def audit_ledger(out: Output, rpc: str | None) -> int:
     Compares the ledger's hash chain with the registry's lists, and with the last audit: run it regularly to notice a
     rewritten ledger. Exit code 1 if something is wrong.
     """
-    from polyshare.client.audit import audit
+    from polyshare.client.trust.audit import audit
     from polyshare.errors import Misconfigured
     from polyshare.verify import prove_with
 

@@ -19,7 +19,7 @@ _FORMATS = ["model-signing", "provenance", "cyclonedx", "croissant", "mlmodel"]
 @with_json
 def export(out: Output, ref: str, form: str, key: Path | None, output: Path | None) -> None:
     """Describe an asset in a form that other tools read and verify."""
-    from polyshare.client.export import export as make
+    from polyshare.client.integrations.export import export as make
 
     with out.client() as client:
         data = make(client, ref, form, key)

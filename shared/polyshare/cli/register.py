@@ -228,7 +228,7 @@ def import_model(
     }
     with out.client() as client:
         if str(path).startswith("mlflow://"):
-            from polyshare.client.mlflow_import import import_versions
+            from polyshare.client.integrations.mlflow_import import import_versions
 
             versions = []
             for one in import_versions(client, str(path), **options):

@@ -26,7 +26,7 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
     The inputs are verified, and the training runs in the same environment without network. Exit code 0: the same
     bytes; 1: other bytes; 2: other bytes, but this machine differs from the first. --attest tells everyone.
     """
-    from polyshare.client.reproduce import reproduce as repeat
+    from polyshare.client.trust.reproduce import reproduce as repeat
     from polyshare.stack.layout import Layout
     from polyshare.verify.migrated import migration
 

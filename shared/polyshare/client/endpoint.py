@@ -12,8 +12,8 @@ from typing import Any, TypeVar, overload
 import msgspec
 
 from polyshare import errors
+from polyshare.client.auth.session import Session
 from polyshare.client.profile import Profile
-from polyshare.client.session import Session
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.settings import function_url

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from polyshare.api import AssetDocument, File
-from polyshare.client.download import ask_urls
 from polyshare.client.endpoint import Endpoint
+from polyshare.client.files.download import ask_urls
 from polyshare.errors import Invalid
 
 _LIMITS = {"wall_seconds": "seconds", "memory_bytes": "memory", "disk_bytes": "disk", "cpus": "cpus", "gpus": "gpus"}

@@ -197,7 +197,7 @@ def test_link_opens_in_a_browser_that_runs_in_the_terminal(tmp_path: Path) -> No
         "try: urllib.request.urlopen(sys.argv[1], timeout=5)\n"
         "except OSError as error: print(error)\n"
     )
-    program = "from polyshare.client.browser import open_link; print(open_link('http://127.0.0.1:9/secret'))"
+    program = "from polyshare.client.auth.browser import open_link; print(open_link('http://127.0.0.1:9/secret'))"
     environ = {**os.environ, "BROWSER": f"{sys.executable} {browser} %s"}
     command = [sys.executable, "-c", program]
     done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=60, check=True)

@@ -11,8 +11,8 @@ import msgspec
 import pytest
 
 from polyshare import api
-from polyshare.client.audit import Audit, audit
 from polyshare.client.paging import entries
+from polyshare.client.trust.audit import Audit, audit
 from polyshare.errors import Mismatch
 from tests.support.world import World
 

@@ -18,9 +18,9 @@ from msgspec.structs import replace as replace_struct
 from polyshare import errors
 from polyshare.cli.hardware import _translation_of
 from polyshare.client import Client
-from polyshare.client.download import fetch
 from polyshare.client.endpoint import Endpoint
-from polyshare.client.export import manifest
+from polyshare.client.files.download import fetch
+from polyshare.client.integrations.export import manifest
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.listing import Listed, Listing
 from polyshare.ledger.fake import FakeLedger

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.api import AssetDocument, LedgerProof
-from polyshare.client.memory import Memory
+from polyshare.client.trust.memory import Memory
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.fake import FakeLedger

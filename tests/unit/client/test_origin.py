@@ -10,7 +10,7 @@ import fsspec
 import pytest
 
 from polyshare import errors
-from polyshare.client.origin import local
+from polyshare.client.integrations.origin import local
 from polyshare.transport.progress import Silent
 
 

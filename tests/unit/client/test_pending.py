@@ -6,7 +6,7 @@ import os
 import time
 from pathlib import Path
 
-from polyshare.client import pending
+from polyshare.client.files import pending
 
 
 def test_registration_keeps_its_key_until_forgotten(tmp_path: Path) -> None:

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from polyshare.cli import main
+from polyshare.client.auth.session import Session
 from polyshare.client.profile import Profile, save_profile
-from polyshare.client.session import Session
 from polyshare.settings import read_profile
 from tests.support.http_server import listening
 

@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from polyshare.client.signing import sign
+from polyshare.client.auth.signing import sign
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.record import trust_root_document

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 
 from polyshare.api import AssetDocument, Attestation
-from polyshare.client.signing import sign
+from polyshare.client.auth.signing import sign
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import statement
 from tests.support.attacks import Case

@@ -80,8 +80,8 @@ class Governance(Queries):
         body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
         body.organisation = organisation or self.profile.organisation
         if sign is not None:
-            from polyshare.client.signing import sign as make
-            from polyshare.client.signing import signer
+            from polyshare.client.auth.signing import sign as make
+            from polyshare.client.auth.signing import signer
             from polyshare.verify.attestations import statement
 
             by = signer(body.organisation)

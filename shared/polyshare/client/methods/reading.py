@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from polyshare import api
+from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.queries import Queries
-from polyshare.client.notebook import default_progress
 from polyshare.client.profile import Profile
 from polyshare.domain.assets import Kind
 from polyshare.domain.training_log import read_metrics
@@ -22,8 +22,8 @@ from polyshare.ports import Log, Validators
 from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
-    from polyshare.client.download import Fetched
-    from polyshare.client.reader import File
+    from polyshare.client.files.download import Fetched
+    from polyshare.client.files.reader import File
     from polyshare.domain.listing import Listed, Listing
     from polyshare.translation.certificate import Certificate
     from polyshare.verify import ProofSource, Report
@@ -50,7 +50,7 @@ class Reading(Queries):
         wanted; the saved document then proves them without listing the others. `force` overwrites existing files.
         A revocation does not stop it: see `revoked_sources` and `document.revoked` of the result.
         """
-        from polyshare.client.download import fetch
+        from polyshare.client.files.download import fetch
 
         progress = progress or default_progress()
         document, report = self._check(ref, proven=False)  # `verify` says what is open
@@ -59,7 +59,7 @@ class Reading(Queries):
 
     def files(self, ref: str | api.AssetDocument) -> Listing:
         """The files of an asset, sorted by path, checked against the ledger. Each has a path, a size and a SHA-256."""
-        from polyshare.client.download import open_listing
+        from polyshare.client.files.download import open_listing
 
         return open_listing(self._endpoint, self.checked_document(ref))
 
@@ -70,8 +70,8 @@ class Reading(Queries):
 
         with client.open("acme/digits@3", "train/digits.csv") as file: header = file.readline()
         """
-        from polyshare.client.download import open_listing
-        from polyshare.client.reader import File, Reader
+        from polyshare.client.files.download import open_listing
+        from polyshare.client.files.reader import File, Reader
 
         if isinstance(ref, api.AssetDocument) and not isinstance(path, str):
             document = ref  # `files` has checked it
@@ -169,7 +169,7 @@ class Reading(Queries):
 
         Raises Mismatch if the ledger's log no longer has what it had before, or shows an older state.
         """
-        from polyshare.client.memory import Memory
+        from polyshare.client.trust.memory import Memory
         from polyshare.ledger.proofs.headers import Header
 
         pinned = self.profile.trust_root()
@@ -225,7 +225,7 @@ class Reading(Queries):
 
     def trusted(self) -> Profile:
         """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
-        from polyshare.client.successor import follow
+        from polyshare.client.trust.successor import follow
 
         if self._successor is None and (found := follow(self.profile, self.chain)) is not self.profile:
             self._successor = found

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from polyshare import api
+from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.reading import Reading
-from polyshare.client.notebook import default_progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Invalid, Misconfigured
@@ -39,7 +39,7 @@ class Registration(Reading):
         `name` is a name or organisation/name. `split` sorts files into train/ and test/: a fraction such as 0.2, or
         test=GLOB. `sign` is the file of an Ed25519 SSH key: its signature shows that the registry changed nothing.
         """
-        from polyshare.client import origin
+        from polyshare.client.integrations import origin
         from polyshare.transport import folder
 
         progress = progress or default_progress()
@@ -76,7 +76,7 @@ class Registration(Reading):
 
         Unless `metadata` has a framework, it is detected. `path` and `sign` are as for `add_dataset`.
         """
-        from polyshare.client import origin
+        from polyshare.client.integrations import origin
         from polyshare.translation.translators import framework_of
         from polyshare.transport import folder
 
@@ -176,7 +176,7 @@ class Registration(Reading):
             translate=translate,
         )
         if sign is not None:
-            from polyshare.client.signing import pin_training
+            from polyshare.client.auth.signing import pin_training
 
             code = _root(sources).hex() if sources else source_root
             root = pin_training(self, request, code)
@@ -220,7 +220,7 @@ class Registration(Reading):
     def _register(
         self, function: str, path: str, request: object, sources: Sequence[Source], progress: Progress
     ) -> api.Registered:
-        from polyshare.client.upload import register
+        from polyshare.client.files.upload import register
 
         return register(self._endpoint, function, path, request, sources, progress)
 
@@ -255,7 +255,7 @@ def _signed(
     """The metadata with the registrant's signature over all of it and the content's root, if there is a key."""
     if key is None:
         return dict(metadata)
-    from polyshare.client.signing import sign, signer
+    from polyshare.client.auth.signing import sign, signer
     from polyshare.verify.signature import FIELD, statement
 
     return {**metadata, FIELD: sign(Path(key), statement(kind, signer(organisation), name, metadata, root()))}

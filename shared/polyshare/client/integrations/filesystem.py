@@ -12,7 +12,7 @@ from fsspec import AbstractFileSystem
 
 from polyshare.api import AssetDocument
 from polyshare.client import Client
-from polyshare.client.reader import File
+from polyshare.client.files.reader import File
 from polyshare.domain.assets import split_path
 from polyshare.domain.listing import Listed
 

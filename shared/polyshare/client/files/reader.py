@@ -8,8 +8,8 @@ import os
 import tempfile
 
 from polyshare.api import DownloadUrl
-from polyshare.client.download import ask_urls, hash_part
 from polyshare.client.endpoint import Endpoint
+from polyshare.client.files.download import ask_urls, hash_part
 from polyshare.domain.hashing import part_range, part_size
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import pack_path

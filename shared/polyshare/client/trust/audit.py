@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from polyshare.api import LedgerProof, Listed
-from polyshare.client.memory import Remembered
 from polyshare.client.paging import PAGE, entries
+from polyshare.client.trust.memory import Remembered
 from polyshare.ledger.record import COUNT, HEAD, next_head
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState, check_block

@@ -23,7 +23,7 @@ import msgspec
 
 from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls
 from polyshare.client.endpoint import Endpoint, segment
-from polyshare.client.transfers import STREAMS, Transfers, batches
+from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.domain import decoding
 from polyshare.domain.hashing import part_range, sha256_files
 from polyshare.domain.listing import Listed, Listing, write

@@ -177,7 +177,7 @@ class Registry(AbstractStore):  # type: ignore[misc]
         from mlflow import MlflowClient
         from mlflow.artifacts import download_artifacts
 
-        from polyshare.client.mlflow_import import metadata_of
+        from polyshare.client.integrations.mlflow_import import metadata_of
 
         if model_id and not run_id:
             run_id = MlflowClient().get_logged_model(model_id).source_run_id

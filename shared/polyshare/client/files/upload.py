@@ -12,9 +12,9 @@ from pathlib import Path
 import msgspec
 
 from polyshare.api import AskUploadUrls, Part, Registered, SignedUrl, Uploading, UploadUrls
-from polyshare.client import pending
 from polyshare.client.endpoint import Endpoint, read, segment
-from polyshare.client.transfers import STREAMS, Transfers, batches
+from polyshare.client.files import pending
+from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.domain.hashing import part_range
 from polyshare.errors import Conflict, Erased, Mismatch, NotFound, PolyshareError, Unauthenticated, Unavailable
 from polyshare.transport.connections import Aborted

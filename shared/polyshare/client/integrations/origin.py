@@ -32,7 +32,7 @@ def local(source: str | PathLike[str], progress: Progress) -> Iterator[tuple[Pat
         raise Invalid(f"anyone on the way can change {url}: add its hash, #sha256=<hex>")
     with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
         if source.startswith("mlflow://"):
-            from polyshare.client import mlflow_import
+            from polyshare.client.integrations import mlflow_import
 
             yield mlflow_import.download(source, Path(folder))
             return

@@ -1,0 +1,1 @@
+"""Uploading, downloading and reading the files of assets."""

@@ -1,0 +1,1 @@
+"""Other tools: MLflow, fsspec, notebooks, and exported formats."""

@@ -1,0 +1,1 @@
+"""Checks of the registry itself: its ledger over time, and its trainings."""
