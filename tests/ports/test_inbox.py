@@ -17,10 +17,10 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets
 from polyshare.errors import Invalid, Misconfigured, NotFound, TooLarge, Unavailable
-from polyshare.jobs.fake import FakeRunner
 from polyshare.ports import Bucket, Inbox, Signed
 from polyshare.store.inbox import CloudInbox, StoreInbox
-from polyshare.store.memory import MemoryStore
+from tests.fakes.runner import FakeRunner
+from tests.fakes.store import MemoryStore
 from tests.support import azure_blobs, google_storage
 from tests.support.azure_blobs import Azure
 from tests.support.google_storage import Google

@@ -15,11 +15,11 @@ from polyshare.domain.metadata import keccak256
 from polyshare.errors import NotFound
 from polyshare.ledger.chain.gas import TRANSACTION, gas_of
 from polyshare.ledger.chain.read import read_registry
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import COUNT, HEAD, SUCCESSOR, clone_code, next_head, record_of, result_digest
 from polyshare.ports import Ledger, Receipt, Register
 from polyshare.verify.proof import ProvenState, check_block
+from tests.fakes.ledger import FakeLedger
 from tests.support.ledger_world import CHAINS, Assets, Deployed
 
 ZERO = bytes(32)

@@ -25,7 +25,6 @@ from polyshare.context import Ports
 from polyshare.domain.manifest import commitment
 from polyshare.errors import Unavailable
 from polyshare.events import Event
-from polyshare.jobs.fake import FakeRunner
 from polyshare.jobs.job import Job
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal, uploads
@@ -33,6 +32,7 @@ from polyshare.operations.governance import erasure
 from polyshare.operations.jobs import results
 from polyshare.operations.registration import anchor, inbox, register
 from polyshare.ports import Bucket
+from tests.fakes.runner import FakeRunner
 from tests.simulation.cluster import Cluster
 
 Bug = Callable[[Cluster], AbstractContextManager[None]]

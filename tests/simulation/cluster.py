@@ -16,13 +16,13 @@ from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.events import ROUTES, SWEEP_DUE, Event
-from polyshare.jobs.fake import FakeRunner
 from polyshare.jobs.job import Job
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Signed
 from polyshare.store.inbox import StoreInbox
-from polyshare.store.memory import MemoryStore
 from polyshare.web.auth import Authenticator
+from tests.fakes.runner import FakeRunner
+from tests.fakes.store import MemoryStore
 from tests.simulation.faults import (
     Database,
     Faults,

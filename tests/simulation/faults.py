@@ -14,7 +14,6 @@ import sqlalchemy as sa
 from polyshare.catalogue import Catalogue
 from polyshare.errors import Unavailable
 from polyshare.jobs.job import Job, Runner, RunnerState
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.record import ATTESTATIONS, attestation_slot, record_of
 from polyshare.ports import (
     LARGEST_DOCUMENT,
@@ -27,7 +26,8 @@ from polyshare.ports import (
     SignedTransaction,
     TrustRoot,
 )
-from polyshare.store.memory import MemoryStore
+from tests.fakes.ledger import FakeLedger
+from tests.fakes.store import MemoryStore
 from tests.simulation.scheduler import Crash, Life, Scheduler
 
 T = TypeVar("T")

@@ -26,13 +26,13 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import PolyshareError
-from polyshare.jobs.fake import perform
 from polyshare.ledger.record import COMPLETED, Record, result_digest, revocation_digest
 from polyshare.operations.access import find
 from polyshare.operations.governance.attestations import attestations_of
 from polyshare.operations.governance.recall import LEFT_BEHIND
 from polyshare.ports import Bucket
 from polyshare.verify.attestations import digest
+from tests.fakes.runner import perform
 from tests.simulation.actors import ClientRecords
 from tests.simulation.cluster import Cluster
 from tests.support.world import EVERYBODY, file_json

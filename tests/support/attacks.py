@@ -24,7 +24,6 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.metadata import Metadata, keccak256
 from polyshare.domain.tree import Tree
-from polyshare.ledger import fake_state
 from polyshare.ledger.proofs import rlp
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
@@ -39,6 +38,7 @@ from polyshare.ledger.record import (
     trust_root_document,
 )
 from polyshare.ports import Log, Validators
+from tests.fakes import ledger_state as fake_state
 from tests.support.validators import EVIL, HONEST, Sealer, change, sealed
 from tests.support.vectors import FOLDER
 

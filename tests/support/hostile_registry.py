@@ -17,8 +17,8 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.record import Record, asset_address, trust_root_document
+from tests.fakes.ledger import FakeLedger
 
 ROOT = FakeLedger().trust_root()
 DATA = b"bytes of the file"

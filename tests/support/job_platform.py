@@ -17,8 +17,8 @@ from polyshare.domain.assets import Action
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import Dropped, write
 from polyshare.domain.manifest import LIST
-from polyshare.jobs.fake import entry_of
 from polyshare.jobs.job import Job
+from tests.fakes.runner import entry_of
 from tests.support.http_server import listening
 
 

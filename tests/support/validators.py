@@ -13,9 +13,9 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from polyshare.api import SealedHeader
 from polyshare.domain.metadata import keccak256
 from polyshare.ledger.chain.keys import ORDER
-from polyshare.ledger.fake_state import header_of
 from polyshare.ledger.proofs import rlp
 from polyshare.ledger.proofs.headers import Header
+from tests.fakes.ledger_state import header_of
 
 
 class Sealer:

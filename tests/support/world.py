@@ -21,15 +21,15 @@ from polyshare.domain.assets import ANONYMOUS, Caller, Role
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Invalid, PolyshareError, Unauthenticated, Unavailable
 from polyshare.events import ROUTES, SWEEP_DUE, Event
-from polyshare.jobs.fake import FakeRunner, entry_of
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import Bucket, Ledger, Signed, Store
 from polyshare.settings import Settings
 from polyshare.store.inbox import StoreInbox
-from polyshare.store.memory import MemoryStore
 from polyshare.web.auth import Authenticator
 from polyshare.web.function import Call, Function
+from tests.fakes.ledger import FakeLedger
+from tests.fakes.runner import FakeRunner, entry_of
+from tests.fakes.store import MemoryStore
 
 IMAGE = "oci:example.org/trainer@sha256:" + "5e" * 32
 ALICE = Caller("alice", {"acme": Role.PUBLISHER})

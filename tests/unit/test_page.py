@@ -23,8 +23,8 @@ from polyshare.catalogue.tables import assets, audit
 from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
-from polyshare.jobs.fake import entry_of
 from polyshare.verify.signature import statement
+from tests.fakes.runner import entry_of
 from tests.support.http_server import listening
 from tests.support.http_world import HttpWorld, Reply
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, IMAGE, READER, Files

@@ -23,13 +23,13 @@ from polyshare.client.files.download import fetch
 from polyshare.client.integrations.export import manifest
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.listing import Listed, Listing
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.record import trust_root_document
 from polyshare.transport import packs
 from polyshare.transport.connections import Connections
 from polyshare.transport.folder import hash_sources, pack
 from polyshare.transport.progress import Silent
 from polyshare.verify.document import PARTIAL
+from tests.fakes.ledger import FakeLedger
 from tests.support.proven_world import World
 
 LARGE = os.urandom(2 * SMALLEST_PART + 9)

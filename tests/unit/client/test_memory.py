@@ -11,7 +11,7 @@ from polyshare.api import AssetDocument, LedgerProof
 from polyshare.client.trust.memory import Memory
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog
-from polyshare.ledger.fake import FakeLedger
+from tests.fakes.ledger import FakeLedger
 from tests.support.proven_world import World
 
 

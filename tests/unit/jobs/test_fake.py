@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from polyshare.jobs.fake import FakeRunner
 from polyshare.jobs.job import Job
+from tests.fakes.runner import FakeRunner
 from tests.support.job_platform import Platform
 
 

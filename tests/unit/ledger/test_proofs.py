@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from typing import Any, cast
 
 from polyshare.domain.assets import Kind
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.proofs.prover import _codes
 from polyshare.ledger.record import Record, asset_address, clone_code
 from polyshare.ledger.rpc import Rpc, hexadecimal
+from tests.fakes.ledger import FakeLedger
 
 ROOT = FakeLedger().trust_root()
 

@@ -17,7 +17,7 @@ from polyshare.operations.registration.inbox import drops
 from polyshare.ports import Bucket
 from polyshare.stack.embedded.backup import _mirror, _put_all, _recognise, restore
 from polyshare.stack.layout import Layout
-from polyshare.store.memory import MemoryStore
+from tests.fakes.store import MemoryStore
 from tests.support.world import ADMIN, World, rebuilt_on
 
 

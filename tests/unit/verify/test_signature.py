@@ -16,10 +16,10 @@ import pytest
 
 from polyshare.client.auth.signing import sign
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import statement as attestation_statement
 from polyshare.verify.signature import parse_key, signing_key, statement, training_root
+from tests.fakes.ledger import FakeLedger
 from tests.support.attacks import Case
 from tests.support.proven_world import World
 from tests.support.verdicts import in_javascript, judge

@@ -18,12 +18,12 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.listing import Listing
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
-from polyshare.ledger.fake import FakeLedger
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ports import TrustRoot
 from polyshare.verify import Check, Outcome, Report
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.steps import Steps
+from tests.fakes.ledger import FakeLedger
 from tests.support.proven_world import World
 
 

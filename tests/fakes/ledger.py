@@ -10,9 +10,7 @@ from polyshare.api import LedgerProof
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, NotFound
-from polyshare.ledger import fake_state
 from polyshare.ledger.chain.gas import gas_of_all
-from polyshare.ledger.fake_state import Contract
 from polyshare.ledger.reasons import Reason
 from polyshare.ledger.record import (
     ATTESTATIONS,
@@ -43,6 +41,8 @@ from polyshare.ports import (
     SignedTransaction,
     TrustRoot,
 )
+from tests.fakes import ledger_state as fake_state
+from tests.fakes.ledger_state import Contract
 
 _ZERO = bytes(32)
 _WRITER = keccak256(b"writer")[12:]
