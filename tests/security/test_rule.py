@@ -114,7 +114,9 @@ DOORS = {
     ),
     "translate POST /": Door("use", (MODEL, IMPORTED), {"model": "<id>", "opset": 15}, needs=is_partner),
     "translate GET /{ref}/conformance": Door("standing"),
-    "translate POST /{ref}/conformance": Door("warned", (), CONFORM),  # tests/unit/test_conformance.py opens it
+    "translate POST /{ref}/conformance": Door(
+        "warned", (), CONFORM
+    ),  # tests/unit/operations/governance/test_conformance.py opens it
 }
 OTHERS = """
 # Jobs, which have their requester's access: see test_access.py.

@@ -69,12 +69,12 @@ def node_source(url: str, trust_root: TrustRoot) -> ProofSource:
 def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
     """Have a node prove the state of an asset's contract, or of the registry."""
     from polyshare.ledger.chain.read import check_contracts
-    from polyshare.ledger.proofs import prover as proofs
+    from polyshare.ledger.proofs import prover
     from polyshare.ledger.rpc import Nodes
 
     since = trust_root.finality.block if isinstance(trust_root.finality, Validators) else 0
     with Nodes(url, admit=lambda node: check_contracts(node, trust_root)) as node:
-        return proofs.prove(node, trust_root, address, since=since)
+        return prover.prove(node, trust_root, address, since=since)
 
 
 def verify(

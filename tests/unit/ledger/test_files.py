@@ -105,8 +105,8 @@ def test_concurrent_journal_writers_do_not_mix_lines(tmp_path):
 
 
 def test_ledger_readers_do_not_import_ethereum_libraries():
-    light = ["record", "gas", "read", "rpc", "fake", "node", "journal", "artifacts", "reasons", "keys", "chain"]
-    light += ["deploy", "kms", "rights", "signing"]
+    light = ["record", "rpc", "artifacts", "reasons", "embedded.node", "embedded.journal"]
+    light += [f"chain.{name}" for name in ("gas", "read", "keys", "writer", "deploy", "kms", "rights", "signing")]
     modules = [f"polyshare.ledger.{name}" for name in light] + ["polyshare.operations.registration.anchor"]
     script = f"import sys, {', '.join(modules)}; print([m for m in sys.modules if m.startswith(('web3', 'eth_'))])"
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True)

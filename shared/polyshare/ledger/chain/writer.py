@@ -21,7 +21,7 @@ from polyshare.ledger.chain.signing import find_signer, nonce_of, sign_transacti
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.embedded.node import NodeFolder
-from polyshare.ledger.proofs import prover as proofs
+from polyshare.ledger.proofs import prover
 from polyshare.ledger.reasons import Reason
 from polyshare.ledger.record import trust_root
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal, octets
@@ -147,10 +147,10 @@ class ChainLedger:
         return [int(entry, 16) >> 168 for entry in entries]
 
     def finality(self) -> Validators | Log | None:
-        return self._log.trust() if self._log else proofs.validators(self._rpc)
+        return self._log.trust() if self._log else prover.validators(self._rpc)
 
     def prove(self, address: bytes, since: int = 0, logged: int = 0) -> LedgerProof:
-        proof = proofs.prove(self._rpc, self._trust_root, address, since=since)
+        proof = prover.prove(self._rpc, self._trust_root, address, since=since)
         if self._log is not None:
             proof.log = self._log.prove(proof.block.header, logged)
         return proof

@@ -1,5 +1,6 @@
-"""Deploys the contracts to a new embedded chain: `python -m polyshare.stack.embedded.deploy DATA`. Prints the trust root.
+"""Deploys the contracts to a new embedded chain: `python -m polyshare.stack.embedded.deploy DATA`.
 
+Prints the trust root.
 Runs as a separate process, so that the supervisor does not load these libraries.
 """
 

@@ -27,7 +27,7 @@ DOCUMENT = openapi.document()
 EXAMPLES = [
     (function, path.stem)
     for function in openapi.API
-    if function != "mlaas"  # covered by tests/unit/test_mlaas.py
+    if function != "mlaas"  # covered by tests/unit/operations/compat/test_mlaas.py
     for path in sorted((FOLDER / function / "requests").iterdir())
 ]
 ROUTES = {

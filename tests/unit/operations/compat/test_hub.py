@@ -21,7 +21,7 @@ from polyshare.operations.compat.hub_commits import commit
 from polyshare.ports import Signed
 from tests.support.http_world import HttpWorld, Reply
 from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
-from tests.unit.test_packs import SMALL, Packed
+from tests.unit.operations.uploads.test_packs import SMALL, Packed
 
 BIG = bytes(range(256)) * (SMALLEST_PART // 256) + b"and a bit"
 
