@@ -62,8 +62,11 @@ def _python(documents, earlier):
             wanted[owner.removeprefix("import ")] |= earlier[owner]
     for name in MODULES:
         module = importlib.import_module(name)
-        own = re.findall(r"^(?:class |def |(?=\w+(?::.*)? = ))([A-Za-z]\w+)", inspect.getsource(module), re.M)
-        own += re.findall(r"import (\w+) as \1$", inspect.getsource(module), re.M)
+        source = inspect.getsource(module)
+        for part in re.findall(r"^from (\S+) import \*", source, re.M):
+            source += inspect.getsource(importlib.import_module(part))
+        own = re.findall(r"^(?:class |def |(?=\w+(?::.*)? = ))([A-Za-z]\w+)", source, re.M)
+        own += re.findall(r"import (\w+) as \1$", source, re.M)
         wanted[name] |= {*getattr(module, "__all__", ()), *own}
     for name, names in wanted.items():
         module = importlib.import_module(name)

@@ -1,0 +1,95 @@
+"""The function complete_job: requests of running jobs."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from msgspec import UNSET, Meta, Struct, UnsetType
+
+from polyshare.api.common import Hex32, Request, SignedUrl
+from polyshare.api.register import File
+
+
+class StartJob(Request):
+    attempt: int
+
+
+class AskInputUrls(Request):
+    files: Annotated[list[InputFile], Meta(min_length=1, max_length=500)]
+
+
+class InputFile(Request):
+    channel: str
+    path: str
+    etag: str = ""
+    """Only of files in the inbox: the version that was listed."""
+
+
+class InputUrls(Struct):
+    urls: list[SignedUrl]
+
+
+class JobProgress(Request):
+    attempt: int
+    stage: str
+    log_tail: Annotated[str, Meta(max_length=65_536)] = ""
+
+    def __post_init__(self) -> None:
+        self.log_tail = self.log_tail.replace("\0", "\N{REPLACEMENT CHARACTER}")  # logs can contain any character
+
+
+class OutputPart(Request, kw_only=True):
+    path: str
+    size: Annotated[int, Meta(ge=0, le=2**53)]
+    part: Annotated[int, Meta(ge=1, le=10_000)] = 1
+    sha256: Hex32
+    files: Hex32 | None = None
+    """Only of packs: the digest of the files."""
+
+
+class AskOutputUrls(Request):
+    parts: Annotated[list[OutputPart], Meta(min_length=1, max_length=500)]
+
+
+class CompleteJob(Request):
+    attempt: int
+    outcome: str
+    """trained, translated, ingested or failed."""
+    reason: Annotated[str, Meta(max_length=4000)] = ""
+    files: list[File] = []
+    report: list[File] = []
+    """Files that are not part of the result: logs, certificate of a failed translation."""
+    metadata: dict[str, Any] = {}
+    run: dict[str, Any] = {}
+
+    def __post_init__(self) -> None:
+        self.reason = self.reason.replace("\0", "\N{REPLACEMENT CHARACTER}")
+
+
+class JobDocument(Struct, kw_only=True):
+    """The data for a job's steps. They request URLs directly before use."""
+
+    job: str
+    attempt: int
+    action: str
+    asset: str
+    organisation: str
+    deadline: float
+    environment: str | None = None
+    program: str | None = None
+    parameters: dict[str, Any] = {}
+    limits: dict[str, int] = {}
+    estimates: dict[str, int] = {}
+    """Limits that suit the inputs. The runner fits those that are not in `limits` to its machine, up to `maxima`."""
+    maxima: dict[str, int] = {}
+    inputs: dict[str, str] = {}
+    """Digests of the inputs, by role, for the run record."""
+    channels: dict[str, list[dict[str, Any]]] = {}
+    gate: str | None = None
+    """The gate's environment; only of translations."""
+    verifier: str | None = None
+    """The same as gate."""
+    translate: dict[str, Any] | UnsetType = UNSET
+    """Options; only of translations."""
+    traceparent: str = ""
+    """W3C trace context that connects the steps' requests to the registration."""

@@ -1,0 +1,132 @@
+"""The function fetch_asset: an asset's document and the URLs of its files."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any
+
+from msgspec import Meta, Struct
+
+from polyshare.api.catalogue import Relative
+from polyshare.api.common import Address, Hex32, Id, Name, Request, Shown, Size, Time, Version
+from polyshare.api.govern import Attestation
+from polyshare.api.prove import Chain, LedgerProof
+from polyshare.domain.metadata import Metadata
+from polyshare.errors import Conflict
+
+
+class AskDownloadUrls(Request):
+    paths: Annotated[list[str], Meta(min_length=1, max_length=500)]
+    part: str = "main"
+    """main, source or report."""
+
+
+class DownloadUrl(Struct):
+    url: str
+    headers: dict[str, str] = {}
+    parts: list[str] = []
+    """Part digests, if the file has more than one part."""
+    offset: Size = 0
+    """Where the file's bytes begin in the object."""
+
+
+class DownloadUrls(Struct):
+    urls: list[DownloadUrl]
+
+
+class FileDocument(Struct):
+    path: str
+    size: Size
+    digest: str
+    parts_root: str = ""
+    """The Merkle root over the digests of the file's parts of 16 MiB, if it has several."""
+
+
+class FileProof(Struct):
+    """Shows that a file is at this position of the content tree: the hashes beside its path, from the bottom up."""
+
+    index: Size
+    hashes: list[Hex32]
+
+
+class ContentDocument(Struct, kw_only=True):
+    """Files and their commitment on the ledger: sha256("polyshare/content/1" ‖ salt ‖ root)."""
+
+    salt: str
+    root: str
+    files: list[FileDocument]
+    total: Size | None = None
+    """The number of all files, if only some are listed."""
+    proofs: list[FileProof] = []
+    """One for each listed file, if only some are."""
+
+
+class RequestDocument(Struct, kw_only=True):
+    """A job's request. `root` is the sha256 of its RFC 8785 form; the commitment is computed as for content."""
+
+    salt: str
+    root: str
+    request: dict[str, Any]
+
+
+class ResultDocument(Struct, kw_only=True):
+    outcome: int
+    anchored: bool
+    content: ContentDocument
+    metadata: dict[str, Any]
+    """The document that the record commits to."""
+    provenance: str
+    run: dict[str, Any]
+
+
+class RevokedDocument(Struct):
+    reason: str
+    at: Annotated[int, Meta(ge=0, le=10**11)]
+    anchored: bool
+
+
+class AssetDocument(Shown, kw_only=True):
+    """Everything needed to check an asset against the ledger. `polyshare fetch` saves it as polyshare.json."""
+
+    _shown = "organisation name version kind state reason revoked created registrant id address"
+
+    schema: str
+    id: Id
+    kind: str
+    organisation: Name
+    name: Name | None
+    version: Version | None
+    state: str
+    created: Time
+    registrant: str
+    address: Address
+    anchored: bool
+    chain: Chain
+    record: str
+    metadata: dict[str, Any]
+    """The document that the record commits to."""
+    content: ContentDocument | None
+    """Only of datasets and imported models."""
+    request: RequestDocument | None
+    """Only of trained models and translations."""
+    result: ResultDocument | None
+    source: list[FileDocument]
+    report: list[FileDocument]
+    lineage: list[Relative]
+    revoked: RevokedDocument | None
+    erased: bool
+    reason: str | None = None
+    attestations: list[Attestation] = []
+    proof: LedgerProof | None = None
+    """Proves the record, the result and the lineage without a node of the ledger."""
+
+    def refuse_revoked(self, reference: str, advice: str = "use another version") -> None:
+        """Raises errors.Conflict if the asset is revoked."""
+        if self.revoked is not None:
+            raise Conflict(f"{reference} was revoked: {self.revoked.reason}; {advice}")
+
+    def to_row(self) -> dict[str, Any]:
+        row = super().to_row()
+        for sealed in filter(None, (self.metadata, self.result and self.result.metadata)):
+            values = Metadata.from_json(sealed).values()
+            row |= {name: values[name] for name in sorted(values) if name not in row}
+        return row

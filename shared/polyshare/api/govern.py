@@ -1,0 +1,167 @@
+"""The function govern."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta, Struct
+
+from polyshare.api.common import NAME, Hex32, Id, Name, Organisation, Request, Size, Text, Time, Version
+from polyshare.domain.assets import Visibility
+
+
+class CreateToken(Request):
+    name: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
+    role: Literal["reader", "publisher", "admin"] = "publisher"
+    organisation: Organisation | None = None
+    seconds: float = 90 * 86_400.0
+
+
+class MachineToken(Struct):
+    organisation: Name
+    name: Name
+    role: str
+    by: str
+    at: Time
+    expires: Time
+    token: str = ""
+    """Only in the answer that creates it."""
+
+
+class MachineTokens(Struct):
+    tokens: list[MachineToken]
+
+
+class Share(Request):
+    organisation: Organisation
+    expires: Time | None = None
+    """Unix seconds; never, if null."""
+
+
+class Unshare(Request):
+    organisation: Organisation
+
+
+class SetVisibility(Request):
+    visibility: Visibility
+
+
+class SetAlias(Request):
+    alias: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
+
+
+class AliasMove(Struct, kw_only=True):
+    """From this time until its next move, the alias pointed at this version, or was removed."""
+
+    alias: Name
+    asset: Id
+    version: Version
+    removed: bool
+    by: str
+    at: Time
+
+
+class Aliases(Struct):
+    moves: list[AliasMove]
+    """Changes of all aliases of a name, newest first."""
+
+
+class Revoke(Request, omit_defaults=True):
+    reason: Annotated[str, Meta(min_length=1, max_length=1000)]
+    descendants: bool = False
+    """Also revoke all descendants that the caller can govern."""
+
+
+class Erase(Request):
+    confirm: Annotated[str, Meta(description="repeat the asset's UUID")]
+
+
+class Descendant(Struct, kw_only=True):
+    """An asset that was made from another, in any number of steps."""
+
+    id: Id
+    kind: str
+    organisation: Name
+    name: Name | None
+    version: Version | None
+    revoked: bool
+    erased: bool
+    governable: bool
+    """Whether the caller can revoke it."""
+
+
+class Governed(Struct):
+    """An asset, and what its revocation or erasure affects."""
+
+    id: Id
+    descendants: list[Descendant] = []
+    """The first 1,000 that the caller can read or govern."""
+    unlisted: Size = 0
+    """The number of other descendants."""
+    aliases: list[str] = []
+    """Those that point to the asset or a descendant, as org/name@alias."""
+    fetched_by: list[Name] = []
+    """Organisations that read the asset, or a descendant that the caller can govern, while it was not public."""
+    fetched_by_users: list[str] = []
+    """Readers whose organisation is not in the audit log."""
+
+
+class Grant(Struct):
+    organisation: Name
+    by: str
+    at: Time
+    expires: Time | None
+
+
+class Grants(Struct):
+    visibility: str
+    grants: list[Grant]
+    follows: Id | None = None
+    """The model whose readers can read this translation."""
+    wider_translations: dict[Id, str] = {}
+    """Translations that were shared or published on their own, with the readers that this model lacks."""
+
+
+class Audited(Struct):
+    at: Time
+    organisation: str
+    subject: str
+    action: str
+    asset: Id | None
+    detail: dict[str, Any] | None
+
+
+class AuditLog(Struct):
+    entries: list[Audited]
+    cursor: str | None
+
+
+Repeated = Literal["MATCH", "MISMATCH", "DIFFERENT-ENVIRONMENT"]
+Machine = Annotated[dict[Text, Text], Meta(min_length=1, max_length=20)]
+
+
+class Attest(Request, kw_only=True):
+    """State the outcome of a repeated training, or of a translation's test on some hardware."""
+
+    outcome: Repeated
+    """MISMATCH if files or answers differ from the registered ones; DIFFERENT-ENVIRONMENT if the machines differ too,
+    so that this proves nothing."""
+    machine: Machine
+    """The class of the machine, by property."""
+    detail: Text = ""
+    organisation: Organisation | None = None
+    """Required for members of several organisations."""
+    signature: Annotated[str, Meta(max_length=1000)] = ""
+    """SSH signature of the statement, see polyshare.verify.attestations."""
+
+
+class Attestation(Struct, kw_only=True):
+    """A statement of an organisation. The ledger has its SHA-256, in the form of RFC 8785."""
+
+    organisation: Name
+    outcome: Repeated
+    machine: Machine
+    detail: Text
+    signature: str
+    at: Annotated[int, Meta(ge=0, le=10**11)]
+    salt: Hex32

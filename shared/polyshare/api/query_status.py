@@ -1,0 +1,74 @@
+"""The function query_status."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import Struct
+
+from polyshare.api.common import Address, Id, Name, Shown, Size, Time, Version
+
+
+class Stage(Struct):
+    stage: str
+    at: Time
+    detail: str | None = None
+
+
+class Status(Shown, kw_only=True):
+    _shown = "organisation name version kind state reason position revoked stages metrics log_tail translation id"
+
+    id: Id
+    kind: str
+    organisation: Name
+    name: Name | None
+    version: Version | None
+    state: str
+    address: Address | None
+    anchored: bool
+    result_anchored: bool
+    finished: bool
+    """Whether the status only changes after another request."""
+    reason: str | None
+    """Why it failed."""
+    report: bool
+    """Whether the job has report files: logs, or the certificate of a failed translation."""
+    position: Size | None
+    """Place in the queue; 1 is next."""
+    attempt: int | None
+    revoked: bool
+    erased: bool
+    erasure_complete: bool = False
+    """Whether its bytes, and those of its translations, have left the store."""
+    sources_revoked: bool = False
+    """Whether an asset that it was made from is revoked."""
+    visibility: str | None = None
+    stages: list[Stage]
+    log_tail: str
+    metrics: dict[str, float] = {}
+    """The newest values that the job printed."""
+    non_finite_metrics: dict[str, str] = {}
+    """Those of them that are nan, inf or -inf."""
+    translation: Id | None
+    """The newest translation of a model."""
+    cursor: int
+    """Pass it as `since` to wait for the next change."""
+
+    def to_row(self) -> dict[str, Any]:
+        return super().to_row() | {"log_tail": self.log_tail[-300:], "metrics": self.metrics | self.non_finite_metrics}
+
+
+class QueuedJob(Struct):
+    """A job that waits or runs. Only callers who can read its asset get the asset's id and name."""
+
+    organisation: Name
+    action: str
+    state: str
+    since: Time
+    position: Size | None = None
+    asset: Id | None = None
+    name: str | None = None
+
+
+class Queue(Struct):
+    jobs: list[QueuedJob]

@@ -1,0 +1,149 @@
+"""The functions register_dataset and register_model."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+from polyshare.api.common import (
+    CHANNEL,
+    Address,
+    Digest,
+    Fields,
+    Hex32,
+    Id,
+    Name,
+    Organisation,
+    Ref,
+    Request,
+    Shown,
+    SignedUrl,
+    Time,
+    Version,
+)
+from polyshare.domain.assets import Visibility
+
+MAX_INLINE_BYTES, MAX_INLINE_FILES = 64 * 1024, 8  # limits for files sent in the request, as `data`
+
+
+class File(Request, omit_defaults=True):
+    path: Annotated[str, Meta(max_length=1024)]
+    size: Annotated[int, Meta(ge=0)]
+    digest: Digest
+    parts: list[Hex32] = []
+    data: bytes | None = None
+    """The content of a small file, which then needs no upload (base64 in JSON)."""
+
+
+class Registration(Request, omit_defaults=True):
+    """Fields of all registrations."""
+
+    organisation: Organisation | None = None
+    """Required for members of several organisations."""
+    name: str | None = None
+    metadata: Fields = {}
+    visibility: Visibility | None = None
+    """By default private if the previous version is private, and otherwise organisation."""
+
+
+class RegisterDataset(Registration, kw_only=True):
+    files: Annotated[list[File], Meta(min_length=1)]
+
+
+class RegisterImportedModel(Registration, kw_only=True):
+    files: Annotated[list[File], Meta(min_length=1)]
+    trained_on: Annotated[list[Ref], Meta(max_length=64)] = []
+    """Registered datasets, as stated by the registrant."""
+
+
+class RegisterModel(Registration, kw_only=True):
+    dataset: Ref | None = None
+    """A dataset whose folders `train` and `test` become the channels of these names."""
+    inputs: Annotated[dict[Annotated[str, Meta(pattern=CHANNEL)], Ref], Meta(max_length=16)] = {}
+    """Datasets, and models to start from, each for a channel of its own. The training finds them in
+    /opt/ml/input/data/<channel>."""
+    image: Annotated[str, Meta(max_length=512, description="uv:<name>[@sha256:…] or oci:<image>[:tag|@sha256:…]")]
+    parameters: Fields = {}
+    source: list[File] = []
+    """The training code, if the environment accepts it."""
+    program: str = "train.py"
+    """The file of the source to run."""
+    seconds: Annotated[int, Meta(ge=1, le=604_800)] | None = None
+    """Time limit of the training."""
+    memory: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
+    """Memory limit of the training, in bytes."""
+    disk: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
+    """Limit of the training's files, including the model, in bytes."""
+    cpus: Annotated[int, Meta(ge=1, le=4096)] | None = None
+    gpus: Annotated[int, Meta(ge=0, le=256)] | None = None
+    gpu_type: Annotated[str, Meta(max_length=64)] | None = None
+    """One of the registry's types of GPU."""
+    allow_revoked: bool = False
+    translate: bool = True
+    """Whether to translate the trained model to ONNX."""
+
+
+class Registered(Shown, kw_only=True):
+    """The asset is registered durably. Its contract address is final, even before it is on the ledger."""
+
+    _shown = "kind organisation name version id address"
+
+    id: Id
+    kind: str
+    address: Address
+    anchored: bool
+    organisation: Name
+    name: Name | None
+    version: Version | None
+
+
+class Uploading(Struct, kw_only=True):
+    """Upload the missing files, then confirm. Request URLs for files that are not in `urls`."""
+
+    id: Id
+    missing: list[str]
+    """Paths of the files to upload."""
+    urls: dict[str, SignedUrl] = {}
+    """Signed PUT requests for the first small files, by path."""
+    expires: Time
+
+
+class Part(Request, kw_only=True):
+    path: str
+    part: Annotated[int, Meta(ge=1, le=10_000)] = 1
+    sha256: Hex32
+
+
+class AskUploadUrls(Request):
+    parts: Annotated[list[Part], Meta(min_length=1, max_length=500)]
+
+
+class UploadUrls(Struct):
+    """In the order of the request; null for parts that are already uploaded."""
+
+    urls: list[SignedUrl | None]
+
+
+class InboxCredentials(Struct):
+    """An S3 key that can only read and write the organisation's folder of the inbox."""
+
+    endpoint: str
+    region: str
+    bucket: str
+    prefix: str
+    access_key: str
+    secret_key: str
+    session_token: str = ""
+    expires: Time | None = None
+    """Never, if null."""
+
+
+class AskInboxCredentials(Request):
+    organisation: Organisation | None = None
+
+
+class Subscribed(Struct):
+    """The answer to a validation request of Azure Event Grid."""
+
+    validationResponse: str
