@@ -7,7 +7,8 @@ from polyshare import api
 from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
 from polyshare.operations.reading.lineage import MAX_PAGE, lineage, listing
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 
 
 def find(call: Call) -> Answer:

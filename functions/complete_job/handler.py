@@ -5,7 +5,8 @@ from functools import partial
 from polyshare import api
 from polyshare.operations.jobs import requests as jobs
 from polyshare.operations.jobs.results import complete as accept
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 
 
 def start(call: Call) -> Answer:

@@ -6,7 +6,8 @@ from polyshare.errors import Conflict
 from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign
 from polyshare.transport import tar
-from polyshare.web.function import Answer, Call, Content, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Content, Route
 
 
 def get(call: Call) -> Answer:

@@ -5,7 +5,8 @@ from polyshare.operations.governance import aliases, attestations, recall, token
 from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import impact as impact_of
 from polyshare.operations.jobs import cancel as cancelling
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 
 
 def share(call: Call) -> Answer:

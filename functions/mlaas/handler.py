@@ -11,7 +11,8 @@ from polyshare.errors import Invalid
 from polyshare.operations.compat import mlaas as operations
 from polyshare.operations.compat import mlaas_api as bodies
 from polyshare.operations.reading.content import archive, open_content, read
-from polyshare.web.function import Answer, Call, Content, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Content, Route
 
 
 def dataset(call: Call) -> Answer:

@@ -3,7 +3,8 @@
 from polyshare import api
 from polyshare.operations.reading.prove import contract, proof, trust
 from polyshare.operations.reading.prove import records as all_records
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 
 
 def trust_root(call: Call) -> Answer:

@@ -4,7 +4,8 @@ import asyncio
 
 from polyshare import api
 from polyshare.operations.reading.status import queue, status
-from polyshare.web.function import Answer, Call, Function, Route, in_thread
+from polyshare.web.function import Function, in_thread
+from polyshare.web.route import Answer, Call, Route
 
 LONGEST_WAIT = 30.0  # seconds
 _POLL_SECONDS = 0.2

@@ -7,10 +7,11 @@ from polyshare.context import Ports
 from polyshare.errors import Invalid
 from polyshare.events import Event
 from polyshare.operations.access import organisation_of
+from polyshare.operations.registration.files import register_dataset as register
 from polyshare.operations.registration.inbox import look
-from polyshare.operations.registration.models import register_dataset as register
 from polyshare.store.notifications import folder_of, handshake
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 from polyshare.web.uploads import confirm_upload, registration, upload_urls
 
 

@@ -1,9 +1,10 @@
 """register_model: registers models to train, and imports models trained elsewhere."""
 
 from polyshare import api
-from polyshare.operations.registration.models import register_imported
+from polyshare.operations.registration.files import register_imported
 from polyshare.operations.registration.models import register_model as register
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 from polyshare.web.uploads import confirm_upload, registration, upload_urls
 
 

@@ -4,9 +4,10 @@ from polyshare import api
 from polyshare.context import Ports
 from polyshare.events import Event
 from polyshare.operations.governance import conformance
-from polyshare.operations.registration.models import translate as register_translation
-from polyshare.operations.registration.models import translate_trained
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.operations.registration.translations import translate as register_translation
+from polyshare.operations.registration.translations import translate_trained
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 
 
 def post(call: Call) -> Answer:

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 from polyshare.context import Ports
 from polyshare.errors import Misconfigured
 from polyshare.ports import Bus, Inbox, Ledger, Store
-from polyshare.settings import Settings, read_secret
+from polyshare.private_files import read_secret
+from polyshare.settings import Settings
 from polyshare.web.auth import Authenticator, Issuer
 
 if TYPE_CHECKING:

@@ -7,8 +7,6 @@ with all settings. Secrets are never settings: a setting names the file that con
 from __future__ import annotations
 
 import json
-import os
-import secrets
 from collections.abc import Mapping
 from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path
@@ -118,66 +116,9 @@ def _value(name: str, kind: Any, value: Any) -> Any:
     return str(value)
 
 
-def read_secret(path: str, setting: str) -> str:
-    """Read a secret from its file. Raises Misconfigured, which names the setting and not the secret."""
-    try:
-        secret = Path(path).read_text().strip()
-    except OSError as error:
-        raise Misconfigured(f"can't read {path!r}, set in POLYSHARE_{setting.upper()}: {error.strerror}") from error
-    if not secret:
-        raise Misconfigured(f"{path!r}, set in POLYSHARE_{setting.upper()}, is empty")
-    return secret
-
-
-def write_private(path: Path, content: str | bytes) -> None:
-    """Write a file atomically and sync it to disk; only its owner can read it."""
-    draft = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
-    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    try:
-        with os.fdopen(descriptor, "wb") as file:
-            file.write(content.encode() if isinstance(content, str) else content)
-            file.flush()
-            os.fsync(file.fileno())
-        draft.replace(path)
-    finally:
-        draft.unlink(missing_ok=True)
-
-
-def sync(path: Path | str) -> None:
-    """Sync a file or a folder's entries to disk. Raises OSError."""
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
-
-
 def function_url(template: str, function: str) -> str:
     """The URL of a function, from a template with {function}. Host names have `run-job` for `run_job`."""
     scheme, _, rest = template.partition("://")
     host, slash, path = rest.partition("/")
     host = host.replace("{function}", function.replace("_", "-"))
     return f"{scheme}://{host}{slash}{path.replace('{function}', function)}"
-
-
-def read_profile(path: Path) -> dict[str, Any]:
-    """The content of a profile file, which may lack a registry; empty if there is none. Raises Misconfigured."""
-    try:
-        with path.open("rb") as file:
-            if os.fstat(file.fileno()).st_mode & 0o077:
-                raise Misconfigured(f"{path} contains a token, but other users can read it: chmod 600 {path}")
-            saved = json.load(file)
-        if not isinstance(saved, dict):
-            raise ValueError("not a JSON object")
-    except FileNotFoundError:
-        return {}
-    except (OSError, ValueError) as error:
-        raise Misconfigured(f"{path} is not a valid profile ({error}): run polyshare login again") from error
-    return saved
-
-
-def profile_path(environ: Mapping[str, str]) -> Path:
-    """$POLYSHARE_CONFIG, else ~/.config/polyshare/profile.json."""
-    if environ.get("POLYSHARE_CONFIG"):
-        return Path(environ["POLYSHARE_CONFIG"])
-    return Path(environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "polyshare" / "profile.json"

@@ -25,7 +25,6 @@ from polyshare.domain.assets import ANONYMOUS, Caller, Role
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import Entry, Manifest
-from polyshare.operations import uploads
 from polyshare.operations.access import find
 from polyshare.operations.governance.govern import audit_log
 from polyshare.operations.governance.impact import impact
@@ -34,6 +33,7 @@ from polyshare.operations.reading.status import status
 from polyshare.operations.recovery import sweep
 from polyshare.operations.registration import anchor
 from polyshare.operations.registration.register import freeze
+from polyshare.operations.uploads import reuse
 from tests.support.postgres_server import server
 from tests.support.world import World, rebuilt_on
 
@@ -175,7 +175,7 @@ def questions(world: World) -> dict[str, Callable[[], object]]:
         "listing, text in the name": lambda: listing(ports, big, q="ame77"),
         "lineage": lambda: lineage(ports, big, some.id),
         "impact": lambda: impact(ports, big, some.id),
-        "blobs already there": read(lambda c: uploads.reusable(c, ports, big, "big", Manifest(tuple(entries)))),
+        "blobs already there": read(lambda c: reuse.reusable(c, ports, big, "big", Manifest(tuple(entries)))),
         "freeze: next version of a name": lambda: freeze(ports, begun, [], Contents(bytes(32), 0, 0), {}),
         "anchor: what is pending": read(lambda c: list(anchor._ready(c))),
         "anchor: is there work": lambda: anchor._has_work(ports),

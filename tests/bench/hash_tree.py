@@ -7,8 +7,8 @@ import os
 import sys
 from pathlib import Path
 
-from polyshare.domain.hashing import sha256_files
 from polyshare.transport.folder import hash_sources, manifest_of, scan
+from polyshare.transport.hashing import sha256_files
 from polyshare.transport.progress import Silent, with_progress
 
 if sys.argv[1] == "--verify":

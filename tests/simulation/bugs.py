@@ -27,10 +27,11 @@ from polyshare.errors import Unavailable
 from polyshare.events import Event
 from polyshare.jobs.job import Job
 from polyshare.ledger.record import Record, asset_address, trust_root
-from polyshare.operations import journal, uploads
+from polyshare.operations import journal
 from polyshare.operations.governance import erasure
 from polyshare.operations.jobs import results
 from polyshare.operations.registration import anchor, inbox, register
+from polyshare.operations.uploads import reuse
 from polyshare.ports import Bucket
 from tests.fakes.runner import FakeRunner
 from tests.simulation.cluster import Cluster
@@ -270,7 +271,7 @@ def shared_blobs_erased(cluster: Cluster) -> AbstractContextManager[None]:
 def known_hash_grants_access_to_bytes(cluster: Cluster) -> AbstractContextManager[None]:
     """Anyone who knows a hash can skip the upload, whoever owns the bytes."""
     cluster.wanted = ("_register_dataset",)
-    return method_of(uploads, "readable", lambda caller, now: sa.true())
+    return method_of(reuse, "readable", lambda caller, now: sa.true())
 
 
 def changes_numbered_by_the_catalogue(cluster: Cluster) -> AbstractContextManager[None]:

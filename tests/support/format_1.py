@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.bootstrap import open_store
-from polyshare.ledger.anvil import ensure_anvil
-from polyshare.ledger.keys import load_key
+from polyshare.ledger.chain.keys import load_key
+from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.ports import Bucket
 from polyshare.settings import Settings
 from polyshare.stack.layout import read_json, write_json

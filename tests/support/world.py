@@ -26,7 +26,8 @@ from polyshare.ports import Bucket, Ledger, Signed, Store
 from polyshare.settings import Settings
 from polyshare.store.inbox import StoreInbox
 from polyshare.web.auth import Authenticator
-from polyshare.web.function import Call, Function
+from polyshare.web.function import Function
+from polyshare.web.route import Call
 from tests.fakes.ledger import FakeLedger
 from tests.fakes.runner import FakeRunner, entry_of
 from tests.fakes.store import MemoryStore

@@ -11,7 +11,7 @@ import sqlalchemy as sa
 from sqlalchemy.pool import PoolProxiedConnection
 
 from polyshare.domain import decoding
-from polyshare.settings import read_secret
+from polyshare.private_files import read_secret
 
 _PURPOSE = "polyshare_purpose"  # key in Connection.info
 _STATEMENT_SECONDS = 30

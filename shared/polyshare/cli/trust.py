@@ -32,7 +32,7 @@ def pin(out: Output, source: Path | None) -> None:
 
     Get FILE in another way than from the registry, such as from its operator's website.
     """
-    from polyshare.settings import profile_path, read_profile
+    from polyshare.client.profile import profile_path, read_profile
     from polyshare.stack.layout import write_json
 
     document = _document(read_trust(source)) if source else _from_registry(out)
@@ -58,8 +58,8 @@ def pin(out: Output, source: Path | None) -> None:
 @with_json
 def signer(out: Output, name: str, key: Path) -> None:
     """Demand signatures of registrants, and accept those of NAME's Ed25519 SSH key."""
+    from polyshare.client.profile import profile_path, read_profile
     from polyshare.errors import Misconfigured
-    from polyshare.settings import profile_path, read_profile
     from polyshare.stack.layout import write_json
     from polyshare.verify.signature import fingerprint, parse_key
 
@@ -125,15 +125,15 @@ def read_trust(path: Path) -> TrustRoot:
 
 def pinned() -> TrustRoot | None:
     """The trust root in the profile."""
+    from polyshare.client.profile import profile_path, read_profile
     from polyshare.ledger.record import pinned_trust_root
-    from polyshare.settings import profile_path, read_profile
 
     return pinned_trust_root(read_profile(profile_path(os.environ)).get("ledger") or {})
 
 
 def is_first_use() -> bool:
     """Whether the registry itself sent the trusted keys."""
-    from polyshare.settings import profile_path, read_profile
+    from polyshare.client.profile import profile_path, read_profile
 
     return bool((read_profile(profile_path(os.environ)).get("ledger") or {}).get("first_use"))
 

@@ -12,8 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from polyshare.errors import Misconfigured
-from polyshare.settings import profile_path as profile_path
-from polyshare.settings import read_profile, write_private
+from polyshare.private_files import write_private
 
 if TYPE_CHECKING:
     from polyshare.ports import TrustRoot
@@ -98,3 +97,26 @@ def keep_profile(path: Path) -> Path | None:
     copy = next(name for name in names if not name.exists())
     write_private(copy, path.read_bytes())
     return copy
+
+
+def read_profile(path: Path) -> dict[str, Any]:
+    """The content of a profile file, which may lack a registry; empty if there is none. Raises Misconfigured."""
+    try:
+        with path.open("rb") as file:
+            if os.fstat(file.fileno()).st_mode & 0o077:
+                raise Misconfigured(f"{path} contains a token, but other users can read it: chmod 600 {path}")
+            saved = json.load(file)
+        if not isinstance(saved, dict):
+            raise ValueError("not a JSON object")
+    except FileNotFoundError:
+        return {}
+    except (OSError, ValueError) as error:
+        raise Misconfigured(f"{path} is not a valid profile ({error}): run polyshare login again") from error
+    return saved
+
+
+def profile_path(environ: Mapping[str, str]) -> Path:
+    """$POLYSHARE_CONFIG, else ~/.config/polyshare/profile.json."""
+    if environ.get("POLYSHARE_CONFIG"):
+        return Path(environ["POLYSHARE_CONFIG"])
+    return Path(environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "polyshare" / "profile.json"

@@ -13,7 +13,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any
 
-from polyshare.domain.hashing import Hashed, digest_bytes, hash_file, part_count
+from polyshare.domain.hashing import Hashed, digest_bytes, part_count
 from polyshare.domain.listing import Dropped, Listed, read, write
 from polyshare.domain.manifest import LIST, Entry
 from polyshare.errors import Mismatch, Unavailable
@@ -21,6 +21,7 @@ from polyshare.jobs.outputs import output_of
 from polyshare.jobs.remote import Remote, Signed
 from polyshare.jobs.transfer import Part, batches, each, input_urls, parts_of, publish
 from polyshare.transport import packs, tar
+from polyshare.transport.hashing import hash_file
 
 CHANNEL = "inbox"
 

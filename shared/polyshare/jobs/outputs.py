@@ -12,9 +12,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from polyshare.domain.hashing import hash_files
 from polyshare.domain.manifest import Entry, Manifest, check_path
 from polyshare.errors import Invalid
+from polyshare.transport.hashing import hash_files
 
 MOST_FILES = 10_000
 DEEPEST = 16  # folders

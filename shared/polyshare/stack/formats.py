@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from polyshare.errors import Conflict, Misconfigured
-from polyshare.settings import sync
+from polyshare.private_files import sync
 from polyshare.stack.layout import Layout, read_json, write_json
 
 FORMAT = 3  # the format that this release writes

@@ -19,7 +19,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.migrate import check, upgrade
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.settings import read_secret, sync
+from polyshare.private_files import read_secret, sync
 from polyshare.stack.formats import FORMAT, check_format, format_of, write_format
 from polyshare.stack.layout import Layout
 

@@ -6,7 +6,7 @@ import argparse
 import sys
 
 from polyshare.errors import PolyshareError
-from polyshare.settings import read_secret
+from polyshare.private_files import read_secret
 
 
 def main(arguments: list[str]) -> int:

@@ -7,7 +7,7 @@ import threading
 import time
 from contextlib import suppress
 
-from polyshare.settings import sync
+from polyshare.private_files import sync
 
 _COARSE = 1.0  # seconds by which a file's time can lag behind
 

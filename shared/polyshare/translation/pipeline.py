@@ -14,7 +14,6 @@ from typing import TypeVar
 
 import msgspec
 
-from polyshare.domain.hashing import hash_file
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
@@ -22,6 +21,7 @@ from polyshare.translation import agreement, certificate, certify, isolated_find
 from polyshare.translation.options import Options
 from polyshare.translation.runs import MAX_JSON, MAX_ONNX, Execute, Runs, Stopped, TranslationFailed
 from polyshare.translation.session import Session
+from polyshare.transport.hashing import hash_file
 
 __all__ = ["Options", "Translated", "TranslationFailed", "translate"]
 

@@ -17,12 +17,13 @@ from threading import Lock
 
 import msgspec
 
-from polyshare.domain import listing, small_files
-from polyshare.domain.hashing import Hashed, hash_file, hash_files, sha256_files
+from polyshare.domain import listing
+from polyshare.domain.hashing import Hashed
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
 from polyshare.errors import Invalid, Mismatch
-from polyshare.transport import packs, tar
+from polyshare.transport import packs, small_files, tar
+from polyshare.transport.hashing import hash_file, hash_files, sha256_files
 from polyshare.transport.progress import Progress, with_progress
 
 _READING = Lock()  # packs: more threads would mostly wait for each other

@@ -18,9 +18,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
-from polyshare.domain.hashing import Digest, OnBytes, part_range, sha256_files
+from polyshare.domain.hashing import Digest, part_range
 from polyshare.errors import Mismatch, Unavailable
 from polyshare.transport.connections import Connections, Reply
+from polyshare.transport.hashing import OnBytes, sha256_files
 
 ATTEMPTS = 5
 SLOWEST = 8 * 1024  # bytes a second

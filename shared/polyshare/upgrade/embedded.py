@@ -13,7 +13,8 @@ from polyshare.ledger.chain.keys import load_key
 from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Rpc
-from polyshare.settings import Settings, sync, write_private
+from polyshare.private_files import sync, write_private
+from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, format_of, write_format

@@ -11,11 +11,11 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.domain import decoding
-from polyshare.domain.hashing import hash_files, sha256_files
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
+from polyshare.transport.hashing import hash_files, sha256_files
 from polyshare.transport.progress import Progress, Silent, with_progress
 from polyshare.verify.document import (
     DOCUMENT,

@@ -1,7 +1,7 @@
-"""HTTP functions: routing, authentication, parsing and error responses.
+"""Takes a request or an event to its handler.
 
 Each function is an ASGI function for functions-framework, `async def name(request)`. Operations run in threads, so that
-a slow one does not block others. Errors become RFC 9457 problem documents here and nowhere else.
+a slow one does not block others.
 """
 
 from __future__ import annotations
@@ -12,12 +12,12 @@ import inspect
 import logging
 import re
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import cache, partial
-from typing import Any, Literal
-from urllib.parse import parse_qs, unquote
+from typing import Any
+from urllib.parse import unquote
 
 import msgspec
 from starlette.requests import ClientDisconnect, Request
@@ -27,106 +27,39 @@ from starlette.routing import compile_path
 from polyshare import api, events
 from polyshare.bootstrap import is_ending, ports
 from polyshare.context import Ports
-from polyshare.domain.assets import ANONYMOUS, Caller
+from polyshare.domain.assets import ANONYMOUS
 from polyshare.errors import (
-    Forbidden,
     Invalid,
     NotAllowed,
     NotFound,
     PolyshareError,
-    TooLarge,
     Unauthenticated,
-    Unavailable,
 )
-from polyshare.operations.governance import tokens
-from polyshare.settings import read_secret
+from polyshare.private_files import read_secret
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.port import Silent, Telemetry
 from polyshare.web import pages
-from polyshare.web.auth import bearer_of_basic, is_secret
-from polyshare.web.form import FormFile, body_file, form_file
+from polyshare.web.auth import bearer_of_basic
+from polyshare.web.form import body_file, form_file
+from polyshare.web.problems import problem
 from polyshare.web.readiness import Readiness
+from polyshare.web.request import (
+    LARGEST_ANONYMOUS,
+    LARGEST_BODY,
+    as_json,
+    caller_of,
+    check_platform,
+    check_site,
+    idempotency_key,
+    read_body,
+    read_query,
+    route_path,
+)
 from polyshare.web.request_log import RequestLog, observed
+from polyshare.web.route import Call, Content, Route
 
-LARGEST_BODY = 32 * 1024 * 1024  # bytes: enough for a manifest of 100,000 files
-LARGEST_ANONYMOUS = 1024 * 1024  # bytes, for callers without a token
-PROBLEM = "urn:polyshare:problem:"
 _BASIC = 'Basic realm="polyshare", charset="UTF-8"'
-_NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]{1,9})?")
-_JSON = re.compile(r"application/([a-z0-9.+-]+\+)?json")
 _log = logging.getLogger("polyshare")
-
-Auth = Literal["user", "anyone", "job", "platform"]  # platform: requests with the event token
-
-
-@dataclass(frozen=True, slots=True)
-class Call:
-    """A parsed request, as passed to a route's handler."""
-
-    ports: Ports
-    caller: Caller
-    path: Mapping[str, str]
-    query: Mapping[str, str]
-    body: Any
-    token: str  # a job's token, or ""
-    idempotency_key: str | None
-    file: FormFile | None = None
-    authorization: str = ""  # the header, or what a session's cookie stands for
-    headers: Mapping[str, str] = field(default_factory=dict)
-
-    def number(self, name: str, default: float, *, maximum: float) -> float:
-        """A number from 0 to `maximum` in the query string. Raises Invalid."""
-        text = self.query.get(name)
-        if text is None:
-            return default
-        if not _NUMBER.fullmatch(text):
-            raise Invalid(f"query parameter {name} is not a decimal number, such as 10 or 0.5")
-        value = float(text)
-        if not 0 <= value <= maximum:
-            raise Invalid(f"query parameter {name} is not between 0 and {maximum:g}")
-        return value
-
-    def integer(self, name: str, default: int, *, maximum: int) -> int:
-        """An integer from 0 to `maximum` in the query string. Raises Invalid."""
-        if "." in self.query.get(name, ""):
-            raise Invalid(f"query parameter {name} is not an integer")
-        return int(self.number(name, default, maximum=maximum))
-
-
-@dataclass(frozen=True, slots=True)
-class Content:
-    """A streamed response body."""
-
-    pieces: Iterator[bytes]
-    size: int
-    media_type: str
-    headers: Mapping[str, str] = field(default_factory=dict)
-
-
-@dataclass(frozen=True, slots=True)
-class Answer:
-    """A status and a body (a value of polyshare.api, Content, or None for 204)."""
-
-    status: int
-    body: Any = None
-
-
-Handler = Callable[[Call], Answer | Awaitable[Answer]]
-
-
-@dataclass(frozen=True, slots=True)
-class Route:
-    """One operation of a function. `answers` (status → type) describes its responses for OpenAPI."""
-
-    method: Literal["GET", "POST", "PUT"]
-    path: str  # each {parameter} is one URL-encoded segment
-    handler: Handler
-    answers: Mapping[int, type[Any] | None]
-    body: Any = None  # a type
-    auth: Auth = "user"
-    query: Sequence[str] = ()
-    file: str = ""  # name of the file field of a multipart/form-data body; * for the body itself
-    admit: Callable[[Call], object] | None = None  # access check before the body is read
 
 
 class Function:
@@ -155,7 +88,7 @@ class Function:
         self._readiness = Readiness([*(["event_token_file"] if takes_events else []), *needs])
 
         async def serve(request: Request) -> Response:
-            path = _route_path(request)
+            path = route_path(request)
             if path in ("/healthz", "/readyz") and request.method in ("GET", "HEAD"):
                 return Response("ok") if path == "/healthz" else await self._ready(request)
             return await observed(self.name, request, _telemetry_of(request), partial(self._respond, request, path))
@@ -190,7 +123,7 @@ class Function:
 
     async def _answer(self, request: Request, path: str, log: RequestLog) -> Response:
         headers = {name.lower(): value for name, value in request.headers.items()}
-        _check_site(request.method, headers)
+        check_site(request.method, headers)
         method = "GET" if request.method == "HEAD" else request.method
         if method == "POST" and self.on_event is not None and (events.is_event(headers) or not self.routes):
             return await self._handle_event(request, headers, log)
@@ -228,7 +161,7 @@ class Function:
         if route.auth == "job":
             token = (authorization or "").removeprefix("Bearer ")
         elif route.auth == "platform":
-            _check_platform(world, bearer_of_basic(authorization))
+            check_platform(world, bearer_of_basic(authorization))
         else:
             if self.basic:
                 authorization = bearer_of_basic(authorization)
@@ -243,10 +176,10 @@ class Function:
             ports=world,
             caller=caller,
             path=parameters,
-            query=_query(request, route, form=self.html),
+            query=read_query(request, route, form=self.html),
             body=None,
             token=token,
-            idempotency_key=_idempotency_key(headers),
+            idempotency_key=idempotency_key(headers),
             authorization=authorization or "",
             headers=headers,
         )
@@ -256,17 +189,8 @@ class Function:
             async with body_file(request) if route.file == "*" else form_file(request, route.file) as file:
                 answer = await in_thread(partial(route.handler, replace(call, file=file)))
         elif route.body is not None:
-            body = await _read_body(request, LARGEST_BODY if caller.subject or token else LARGEST_ANONYMOUS)
-            media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
-            if self.forms and media_type == "application/x-www-form-urlencoded":
-                try:
-                    fields = parse_qs(body.decode("utf-8", "replace"), keep_blank_values=True, max_num_fields=1000)
-                except ValueError as error:
-                    raise TooLarge("the form has more than 1000 fields: send JSON, or several requests") from error
-                body = msgspec.json.encode({name: v[0] if len(v) == 1 else v for name, v in fields.items()})
-            elif (body or media_type) and not _JSON.fullmatch(media_type):
-                raise Invalid(f"the body must be JSON: send content-type application/json, not {media_type[:100]!r}")
-            decoded = api.decode(body, route.body)
+            body = await read_body(request, LARGEST_BODY if caller.subject or token else LARGEST_ANONYMOUS)
+            decoded = api.decode(as_json(body, headers, forms=self.forms), route.body)
             answer = await in_thread(lambda: route.handler(replace(call, body=decoded)))
         elif inspect.iscoroutinefunction(route.handler):
             answer = await route.handler(call)
@@ -280,7 +204,7 @@ class Function:
             shown: Response = await in_thread(lambda: pages.respond(request, answer.body, answer.status))
             return shown
         if isinstance(answer.body, Content):
-            return await _content(answer.status, answer.body, head=request.method == "HEAD")
+            return await _stream(answer.status, answer.body, head=request.method == "HEAD")
         if answer.body is None:
             return Response(status_code=answer.status)
         return Response(msgspec.json.encode(answer.body), answer.status, media_type="application/json")
@@ -290,7 +214,7 @@ class Function:
 
         400 replaces 404 and 409, which senders would retry.
         """
-        _idempotency_key(headers)  # events don't use it, but an invalid key is refused everywhere
+        idempotency_key(headers)  # events don't use it, but an invalid key is refused everywhere
         world = _ports_of(request)
         event = await self._read_event(world, request, headers)
         assert self.on_event is not None
@@ -312,18 +236,18 @@ class Function:
         content: the cluster's timer and event sources can't sign. Such a function is not public.
         """
         if "authorization" in headers:
-            _check_platform(world, headers["authorization"])
-            return events.parse(headers, await _read_body(request, events.LARGEST_EVENT))
+            check_platform(world, headers["authorization"])
+            return events.parse(headers, await read_body(request, events.LARGEST_EVENT))
         token = read_secret(world.settings.event_token_file, "event_token_file")
         try:
-            return events.parse(headers, await _read_body(request, events.LARGEST_EVENT), token)
+            return events.parse(headers, await read_body(request, events.LARGEST_EVENT), token)
         except Unauthenticated:
             if self.timed and world.settings.broker_url:
                 return events.Event(events.SWEEP_DUE, uuid.uuid4().hex)
             raise
 
 
-async def _content(status: int, content: Content, *, head: bool) -> Response:
+async def _stream(status: int, content: Content, *, head: bool) -> Response:
     """Stream a body. The first piece is read before the response starts, so that a store failure can become a 503."""
     headers = {**content.headers, "content-length": str(content.size)}
     first = b"" if head else await in_thread(lambda: next(content.pieces, b""))
@@ -337,54 +261,6 @@ async def _content(status: int, content: Content, *, head: bool) -> Response:
             piece = await in_thread(lambda: next(content.pieces, b""))
 
     return StreamingResponse(pieces(), status, headers, content.media_type)
-
-
-def problem(error: PolyshareError, headers: Mapping[str, str] | None = None) -> Response:
-    """The problem document of an error."""
-    document = {
-        **error.fields,
-        "type": PROBLEM + error.slug,
-        "title": title_of(type(error)),
-        "status": error.status,
-        "detail": error.message,
-    }
-    extra = dict(headers or {})
-    if isinstance(error, Unavailable):
-        extra["retry-after"] = str(error.retry_after)
-    if isinstance(error, Unauthenticated):
-        extra.setdefault("www-authenticate", 'Bearer realm="polyshare"')
-    return Response(msgspec.json.encode(document), error.status, extra, "application/problem+json")
-
-
-def title_of(kind: type[PolyshareError]) -> str:
-    """The title of a problem type."""
-    if kind is PolyshareError:
-        return "Internal error"
-    return (kind.__doc__ or "").partition(".")[0].strip()
-
-
-def _check_site(method: str, headers: Mapping[str, str]) -> None:
-    """Prevent cross-site request forgery: browsers add HTTP Basic credentials also to requests from other sites.
-
-    Browsers send Sec-Fetch-Site to HTTPS and localhost, and Origin everywhere; other clients send neither.
-    """
-    site, origin = headers.get("sec-fetch-site"), headers.get("origin")
-    own = site in ("same-origin", "none") if site else origin is None or origin.endswith(f"://{headers.get('host')}")
-    if method not in ("GET", "HEAD", "OPTIONS") and not own:
-        raise Forbidden("this request comes from another web site: send it from a page of this registry")
-
-
-def caller_of(world: Ports, authorization: str | None, now: float) -> Caller:
-    """The caller with this Authorization header. Raises Unauthenticated."""
-    _, _, token = (authorization or "").partition(f"Bearer {tokens.PREFIX}")
-    if token:
-        return tokens.caller_of(world, tokens.PREFIX + token)
-    return world.authenticator.caller(authorization, now, partial(tokens.follow_creator, world))
-
-
-def _check_platform(world: Ports, authorization: str | None) -> None:
-    if not is_secret(authorization, read_secret(world.settings.event_token_file, "event_token_file")):
-        raise Unauthenticated("events need the platform's event token")
 
 
 def _ports_of(request: Request) -> Ports:
@@ -408,50 +284,3 @@ def _threads() -> ThreadPoolExecutor:
 async def in_thread(work: Callable[[], Any]) -> Any:
     context = contextvars.copy_context()  # the trace and the log fields
     return await asyncio.get_running_loop().run_in_executor(_threads(), context.run, work)
-
-
-async def _read_body(request: Request, limit: int) -> bytes:
-    declared = request.headers.get("content-length", "0")
-    if declared.isdigit() and int(declared) > limit:
-        raise TooLarge(f"the body is larger than {limit} bytes")
-    chunks, size = [], 0
-    async for chunk in request.stream():
-        size += len(chunk)
-        if size > limit:
-            raise TooLarge(f"the body is larger than {limit} bytes")
-        chunks.append(chunk)
-    return b"".join(chunks)
-
-
-def _route_path(request: Request) -> str:
-    """The path after the function's name, still URL-encoded, so that org%2Fname stays one segment."""
-    raw = request.scope.get("raw_path") or request.scope["path"].encode()
-    path = raw.split(b"?")[0].decode("ascii", "replace").removeprefix(request.scope.get("root_path", ""))
-    return path.rstrip("/") or "/"
-
-
-def _query(request: Request, route: Route, *, form: bool) -> dict[str, str]:
-    """The query parameters. Raises Invalid for unknown and repeated ones, so that no typo goes unnoticed.
-
-    Also for empty ones, unless a browser sends them with a form.
-    """
-    query: dict[str, str] = {}
-    for name, value in request.query_params.multi_items():
-        if name not in route.query:
-            known = ", ".join(route.query) or "none"
-            raise Invalid(f"unknown query parameter {name[:100]!r}; supported: {known}")
-        if name in query:
-            raise Invalid(f"query parameter {name} is repeated")
-        if not value and not form:
-            raise Invalid(f"query parameter {name} is empty: leave it out or set a value")
-        if "\0" in value:
-            raise Invalid(f"query parameter {name} contains a NUL character")
-        query[name] = value
-    return query
-
-
-def _idempotency_key(headers: Mapping[str, str]) -> str | None:
-    key = headers.get("idempotency-key")
-    if key is not None and not 0 < len(key) <= 255:
-        raise Invalid("an Idempotency-Key must have 1 to 255 characters")
-    return key

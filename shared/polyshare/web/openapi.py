@@ -21,7 +21,9 @@ from polyshare import api, errors
 from polyshare.events import ROUTES
 from polyshare.web import FUNCTIONS
 from polyshare.web.auth import AUDIENCE
-from polyshare.web.function import PROBLEM, Content, Function, Route, title_of
+from polyshare.web.function import Function
+from polyshare.web.problems import PROBLEM, title_of
+from polyshare.web.route import Content, Route
 
 API = tuple(name for name in FUNCTIONS if name not in ("page", "hf"))  # the functions with our own interface
 _SCHEMAS = "#/components/schemas/"

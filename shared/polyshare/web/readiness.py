@@ -13,7 +13,7 @@ from functools import partial
 
 from polyshare.context import Ports
 from polyshare.errors import Misconfigured, PolyshareError
-from polyshare.settings import read_secret
+from polyshare.private_files import read_secret
 
 CACHE_SECONDS = 2.0
 _log = logging.getLogger("polyshare")

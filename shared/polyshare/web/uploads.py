@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.operations.registration.register import confirm, uploading
-from polyshare.operations.uploads import sign
-from polyshare.web.function import Answer, Call
+from polyshare.operations.uploads.session import sign
+from polyshare.web.route import Answer, Call
 
 
 def registration(answer: api.Registered | api.Uploading) -> Answer:

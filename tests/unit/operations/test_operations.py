@@ -33,7 +33,7 @@ from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.lineage import listing
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.uploads import Wanted, sign_parts
+from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket, Signed
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, BOB, CAROL, DAVE, IMAGE, READER, Files, World, file_json
 

@@ -10,22 +10,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from polyshare.domain import hashing, small_files
 from polyshare.domain.hashing import (
     MOST_PARTS,
     SMALLEST_PART,
     Digest,
     Hashed,
     digest_bytes,
-    hash_file,
-    hash_files,
     part_count,
     part_range,
     part_size,
-    sha256_files,
 )
 from polyshare.domain.tree import root
 from polyshare.errors import Invalid, Mismatch
+from polyshare.transport import hashing, small_files
+from polyshare.transport.hashing import hash_file, hash_files, sha256_files
 
 
 @given(st.integers(min_value=0, max_value=hashing.LARGEST_FILE))

@@ -13,7 +13,7 @@ import pytest
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import part_size
 from polyshare.events import INBOX_CHANGED, Event
-from polyshare.web.function import LARGEST_BODY
+from polyshare.web.request import LARGEST_BODY
 from tests.support.http_world import HttpWorld, Reply
 from tests.support.world import IMAGE, READER
 

@@ -11,7 +11,7 @@ from openapi_spec_validator import validate
 
 from polyshare.errors import PolyshareError
 from polyshare.web import openapi
-from polyshare.web.function import PROBLEM
+from polyshare.web.problems import PROBLEM
 from tests.support.paths import ROOT
 
 DOCUMENT = openapi.document()

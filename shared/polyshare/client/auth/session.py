@@ -7,9 +7,8 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from polyshare.client.profile import Profile, save_profile, template
+from polyshare.client.profile import Profile, read_profile, save_profile, template
 from polyshare.errors import Unauthenticated, Unavailable
-from polyshare.settings import read_profile
 from polyshare.transport import oidc
 
 _EARLY = 60.0  # seconds before its end, a token is renewed

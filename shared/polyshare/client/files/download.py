@@ -25,10 +25,11 @@ from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadU
 from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.domain import decoding
-from polyshare.domain.hashing import part_range, sha256_files
+from polyshare.domain.hashing import part_range
 from polyshare.domain.listing import Listed, Listing, write
 from polyshare.domain.manifest import LIST, Entry, pack_path
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
+from polyshare.transport.hashing import sha256_files
 from polyshare.transport.packs import runs
 from polyshare.transport.progress import Progress, with_progress
 from polyshare.transport.transfer import Expired, expected_parts, get_part

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
-from polyshare.domain.hashing import sha256_files
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
+from polyshare.transport.hashing import sha256_files
 from polyshare.transport.progress import Progress
 
 

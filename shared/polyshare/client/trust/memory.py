@@ -11,7 +11,7 @@ from polyshare.api import LogProof
 from polyshare.domain.tree import check_growth
 from polyshare.errors import Mismatch
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
-from polyshare.settings import write_private
+from polyshare.private_files import write_private
 from polyshare.verify.proof import Rewritten
 
 

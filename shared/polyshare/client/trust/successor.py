@@ -13,14 +13,14 @@ from hashlib import sha256
 import msgspec
 
 from polyshare.api import Chain
-from polyshare.client.profile import Profile
+from polyshare.client.profile import Profile, read_profile
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import PolyshareError
 from polyshare.ledger.chain.read import check_contracts, selector
 from polyshare.ledger.proofs import rlp
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Nodes, hexadecimal, octets
-from polyshare.settings import function_url, read_profile
+from polyshare.settings import function_url
 
 _FORMER_CODE = "fa686897aeb98f837875b8abd1ec1c77ef30229c18d135619bc43878b497e762"  # SHA-256 of the registry contract
 _MOST_NONCES = 500  # `polyshare ledger deploy` refuses a key that has sent more transactions

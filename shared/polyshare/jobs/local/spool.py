@@ -16,7 +16,7 @@ from pathlib import Path
 from polyshare.domain.assets import Action
 from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs.job import Job, RunnerState, RunState
-from polyshare.settings import sync
+from polyshare.private_files import sync
 
 _ID = re.compile(r"[A-Za-z0-9-]{1,64}")
 _log = logging.getLogger("polyshare.runner")

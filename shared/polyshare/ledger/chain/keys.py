@@ -9,7 +9,7 @@ from typing import Protocol
 
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured
-from polyshare.settings import sync, write_private
+from polyshare.private_files import sync, write_private
 
 ORDER = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD0364141  # of secp256k1
 

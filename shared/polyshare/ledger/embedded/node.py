@@ -25,7 +25,7 @@ from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
-from polyshare.settings import sync
+from polyshare.private_files import sync
 
 CHAIN_ID = 1337
 GAS_LIMIT = 60_000_000  # of a block

@@ -18,7 +18,7 @@ from polyshare.domain.tree import check_growth
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.embedded.log import read_secret
 from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, signature_line, verifier_key
-from polyshare.settings import write_private
+from polyshare.private_files import write_private
 
 _LONGEST = 64 * 1024  # bytes of a request
 

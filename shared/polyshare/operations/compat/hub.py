@@ -24,7 +24,7 @@ from polyshare.operations.access import check_content
 from polyshare.operations.access import find as find_named
 from polyshare.operations.reading.fetch_asset import PARTS
 from polyshare.operations.registration.reserve import is_reserved, looks_like_an_id, reserved_name
-from polyshare.operations.uploads import opened_list
+from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket, Store
 
 NO_COMMIT = "0" * 40  # of a repository without files

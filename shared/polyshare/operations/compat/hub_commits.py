@@ -33,7 +33,10 @@ from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.registration.declare import Declaration, declare
 from polyshare.operations.registration.register import acknowledge, confirm, last_version
 from polyshare.operations.registration.reserve import looks_like_an_id, reserve, reserved_name
-from polyshare.operations.uploads import in_background, parts_key, prefix, put_inline, start_multiparts
+from polyshare.operations.uploads.blobs import parts_key, prefix
+from polyshare.operations.uploads.checks import in_background
+from polyshare.operations.uploads.parts import start_multiparts
+from polyshare.operations.uploads.session import put_inline
 from polyshare.ports import Bucket
 from polyshare.transport import folder
 from polyshare.transport.packs import LARGEST_FILE

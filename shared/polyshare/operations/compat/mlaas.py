@@ -23,11 +23,13 @@ from polyshare.operations.access import find, has_address, organisation_of
 from polyshare.operations.compat import mlaas_api as mlaas
 from polyshare.operations.reading import fetch_asset as fetch
 from polyshare.operations.reading.prove import contract
-from polyshare.operations.registration.models import register_imported, register_model
+from polyshare.operations.registration.files import register_imported
+from polyshare.operations.registration.models import register_model
 from polyshare.operations.registration.register import confirm, uploading
 from polyshare.operations.registration.reserve import details_of, is_reserved, reserve
 from polyshare.operations.rule import readable
-from polyshare.operations.uploads import key_of, sign
+from polyshare.operations.uploads.blobs import key_of
+from polyshare.operations.uploads.session import sign
 from polyshare.ports import Bucket
 
 KINDS: dict[mlaas.Type, Kind] = {

@@ -29,7 +29,8 @@ from polyshare.jobs.channels import CODE, channel_files
 from polyshare.operations.access import note_reader, requester
 from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import readable, standing
-from polyshare.operations.uploads import Wanted, key_of, parts_key, sign_parts
+from polyshare.operations.uploads.blobs import key_of, parts_key
+from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
 
 

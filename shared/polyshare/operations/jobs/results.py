@@ -32,7 +32,9 @@ from polyshare.operations.jobs.requests import authenticate, inputs_of, upload_o
 from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.inbox import is_replaced
 from polyshare.operations.registration.register import acknowledge, freeze, write_files
-from polyshare.operations.uploads import Stored, check_contents, collect, drop
+from polyshare.operations.uploads.blobs import Stored
+from polyshare.operations.uploads.checks import check_contents
+from polyshare.operations.uploads.session import collect, drop
 from polyshare.ports import Bucket, Result
 
 _END = {Action.TRAIN: State.TRAINED, Action.TRANSLATE: State.TRANSLATED}  # jobs report the state's name as outcome

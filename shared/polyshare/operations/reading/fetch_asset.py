@@ -29,7 +29,7 @@ from polyshare.operations.access import find_content, note_reader
 from polyshare.operations.governance.attestations import attestations_of
 from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.reading.lineage import ancestry
-from polyshare.operations.uploads import opened_list
+from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket
 
 SCHEMA = "polyshare/asset/1"

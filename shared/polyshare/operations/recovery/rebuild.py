@@ -31,8 +31,8 @@ from polyshare.operations.governance.following import restore_visibilities
 from polyshare.operations.governance.recall import forget, queue_revocation
 from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.registration.declare import DERIVED
-from polyshare.operations.registration.models import was_translated
 from polyshare.operations.registration.register import queue_registration
+from polyshare.operations.registration.translations import was_translated
 from polyshare.ports import AssetState
 
 

@@ -10,7 +10,7 @@ from polyshare.context import Ports
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import NotFound
-from polyshare.operations.uploads import Stored, opened_list
+from polyshare.operations.uploads.blobs import Stored, opened_list
 from polyshare.ports import Bucket
 
 _LARGEST_LIST = 8 * 1024 * 1024  # bytes that a request can search: about 150,000 files

@@ -13,7 +13,15 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.api import MAX_INLINE_BYTES, MAX_INLINE_FILES, File, Registered, Registration, Uploading
+from polyshare.api import (
+    MAX_INLINE_BYTES,
+    MAX_INLINE_FILES,
+    File,
+    Registered,
+    Registration,
+    Uploading,
+)
+from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, idempotency, parents, stages
@@ -21,14 +29,15 @@ from polyshare.context import Ports
 from polyshare.domain import migrated
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import hash_bytes
-from polyshare.domain.manifest import Manifest
+from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
-from polyshare.operations.access import organisation_of
+from polyshare.operations.access import check_content, find, organisation_of
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.reserve import redeem
-from polyshare.operations.uploads import open_upload, reusable
+from polyshare.operations.uploads.reuse import reusable
+from polyshare.operations.uploads.session import open_upload
 
 # Fields that the registry sets.
 DERIVED = ("name", "version", "organisation", "registrant", "kind", "files", "bytes", *migrated.FIELDS)
@@ -185,3 +194,24 @@ def check_metadata(fields: Mapping[str, Any]) -> None:
     derived = sorted(set(fields) & set(DERIVED))
     if derived:
         raise Invalid(f"metadata fields {', '.join(derived)} are set by the registry: leave them out")
+
+
+def commitment_of(asset: Asset) -> str:
+    """The salted commitment to an asset's files on the ledger. Without the salt it reveals nothing about them."""
+    if asset.result is not None:
+        return commitment(asset.result.salt, asset.result.root).hex()
+    return commitment(asset.sealed.salt, asset.sealed.content_root).hex()
+
+
+def usable_parent(
+    connection: sa.Connection, caller: Caller, reference: str, kind: Kind | None, now: float, allow_revoked: bool
+) -> Asset:
+    parent = find(connection, caller, reference, now)
+    if kind is not None and parent.kind != kind:
+        raise Invalid(f"{reference} is a {parent.kind.noun}, not a {kind.noun}")
+    check_content(parent, reference, allow_revoked=True)
+    if parent.revoked is not None and not allow_revoked:
+        raise Conflict(f"{reference} is revoked ({parent.revocation_reason}): use another, or set allow_revoked")
+    if parent.state == State.FAILED:
+        raise Conflict(f"{reference} is {parent.state}: it can be used when it is registered")
+    return parent

@@ -36,7 +36,7 @@ from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, Polysha
 from polyshare.operations.registration.declare import check_metadata
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
-from polyshare.operations.uploads import prefix as blobs_of
+from polyshare.operations.uploads.blobs import prefix as blobs_of
 from polyshare.ports import Bucket, Inbox, Listed
 from polyshare.transport.packs import LARGEST_FILE
 

@@ -37,16 +37,9 @@ from polyshare.operations.documents import links_of, registration_document
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
-from polyshare.operations.uploads import (
-    Stored,
-    check_contents,
-    close,
-    collect,
-    missing,
-    prefix,
-    put_inline,
-    sign_first,
-)
+from polyshare.operations.uploads.blobs import Stored, prefix
+from polyshare.operations.uploads.checks import check_contents
+from polyshare.operations.uploads.session import close, collect, missing, put_inline, sign_first
 from polyshare.telemetry.tracing import traceparent
 from polyshare.verify import signature
 

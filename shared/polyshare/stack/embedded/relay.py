@@ -14,7 +14,8 @@ from starlette.routing import Route as Mounted
 from polyshare.domain import decoding
 from polyshare.errors import Invalid
 from polyshare.ledger.rpc import Rpc
-from polyshare.web.function import Answer, Call, Function, Route
+from polyshare.web.function import Function
+from polyshare.web.route import Answer, Call, Route
 
 METHODS = frozenset(
     {

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from polyshare.errors import Unavailable
-from polyshare.settings import sync, write_private
+from polyshare.private_files import sync, write_private
 from polyshare.stack import listening
 from polyshare.stack.layout import Layout
 from polyshare.stack.processes import Supervisor, start_child

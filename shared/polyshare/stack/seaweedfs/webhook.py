@@ -9,7 +9,8 @@ import uuid
 from typing import TYPE_CHECKING
 
 from polyshare import events
-from polyshare.settings import Settings, read_secret
+from polyshare.private_files import read_secret
+from polyshare.settings import Settings
 from polyshare.web.auth import is_secret
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.errors import Misconfigured
-from polyshare.settings import sync, write_private
+from polyshare.private_files import sync, write_private
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.listening import HOST

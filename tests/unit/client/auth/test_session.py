@@ -12,8 +12,7 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.client.auth.session import Session
-from polyshare.client.profile import Profile, save_profile
-from polyshare.settings import read_profile
+from polyshare.client.profile import Profile, read_profile, save_profile
 from tests.support.http_server import listening
 
 

@@ -22,10 +22,10 @@ from polyshare.domain.hashing import Digest, digest_bytes, hash_bytes
 from polyshare.domain.listing import Contents, Listed, Listing, member, write
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
-from polyshare.operations import uploads
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration import register
+from polyshare.operations.uploads import checks
 from polyshare.ports import Bucket, Signed
 from polyshare.transport import folder, packs, tar
 from polyshare.transport.packs import runs
@@ -247,7 +247,7 @@ def test_checks_never_wait_for_others_behind_them(
     answer = world.post("register_dataset", "/", {"files": packed.manifest.to_json()})
     world.upload("register_dataset", answer, packed.files)
     with ThreadPoolExecutor(1) as only_one:
-        monkeypatch.setattr(uploads, "_CHECKERS", only_one)
+        monkeypatch.setattr(checks, "_CHECKERS", only_one)
         monkeypatch.setattr(register, "_CHECK_SECONDS", 0.01)
         only_one.submit(go_on.wait, 60)
         assert isinstance(world.post("register_dataset", f"/{answer.id}/confirm", {}), Uploading)

@@ -1,0 +1,57 @@
+"""Registration of assets that consist of uploaded files: datasets and imported models."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from polyshare.api import (
+    RegisterDataset,
+    Registered,
+    RegisterImportedModel,
+    Uploading,
+)
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller, Kind
+from polyshare.domain.manifest import Manifest
+from polyshare.errors import Invalid
+from polyshare.operations.registration.declare import Declaration, declare, inline_files, manifest_of, usable_parent
+
+
+def register_dataset(ports: Ports, caller: Caller, body: RegisterDataset, key: str | None) -> Registered | Uploading:
+    """Register a dataset. Raises Invalid, Forbidden, Conflict, TooLarge."""
+    manifest = _not_empty(manifest_of(body.files))
+    return declare(ports, caller, Declaration(Kind.DATASET, body, manifest, inline=inline_files(body.files)), key)
+
+
+def register_imported(
+    ports: Ports,
+    caller: Caller,
+    body: RegisterImportedModel,
+    key: str | None,
+    *,
+    reserved: str | None = None,
+    fields: Mapping[str, Any] = {},
+) -> Registered | Uploading:
+    """Register a model trained elsewhere. The platform vouches for its files, not for its training."""
+    manifest = _not_empty(manifest_of(body.files))
+    with ports.catalogue.reading() as connection:
+        linked = [
+            usable_parent(connection, caller, ref, Kind.DATASET, ports.clock.now(), True) for ref in body.trained_on
+        ]
+    declaration = Declaration(
+        Kind.IMPORTED_MODEL,
+        body,
+        manifest,
+        parents=[(parent.id, "dataset") for parent in linked],
+        fields={"trained_by_platform": False, **fields},
+        reserved=reserved,
+        inline=inline_files(body.files),
+    )
+    return declare(ports, caller, declaration, key)
+
+
+def _not_empty(manifest: Manifest) -> Manifest:
+    if not manifest.entries:
+        raise Invalid("there are no files: an asset has at least one")
+    return manifest

@@ -1,0 +1,175 @@
+"""Registration of translations to ONNX, on request or after a training."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.api import (
+    Registered,
+    Registration,
+    Translate,
+    Uploading,
+)
+from polyshare.catalogue.assets import Asset, find_asset
+from polyshare.catalogue.jobs import find_job
+from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.tables import assets, jobs, parents, stages
+from polyshare.context import Ports
+from polyshare.domain.assets import Action, Caller, Kind, Role, State
+from polyshare.domain.manifest import Manifest
+from polyshare.domain.metadata import Metadata
+from polyshare.errors import Conflict, Erased, Invalid
+from polyshare.operations.access import organisation_of, partner_of, requester
+from polyshare.operations.registration import job_limits
+from polyshare.operations.registration.declare import (
+    Declaration,
+    commitment_of,
+    declare,
+    usable_parent,
+)
+from polyshare.operations.registration.register import progress
+from polyshare.operations.rule import PARTNER, is_offered, readable
+from polyshare.telemetry.tracing import continue_trace
+
+
+def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered | Uploading, bool]:
+    """Translate a model to ONNX. Returns the translation, and False if an equal one already existed.
+
+    A failed translation is repeated. Raises NotFound, Conflict if the model is not trained yet, and Invalid if no
+    translator supports its framework or the opset.
+    """
+    from polyshare.sandbox.environment import resolve
+    from polyshare.translation.translators import GATE, named
+
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        model = usable_parent(connection, caller, body.model, None, now, body.allow_revoked)
+        if model.kind not in (Kind.MODEL, Kind.IMPORTED_MODEL):
+            raise Invalid(f"{body.model} is a {model.kind.noun}: only models are translated")
+        if model.kind == Kind.MODEL and model.state != State.TRAINED:
+            raise Conflict(f"{body.model} is {model.state}: it can be translated when it is trained")
+        if body.example is not None:
+            dataset: Asset | None = usable_parent(
+                connection, caller, body.example, Kind.DATASET, now, body.allow_revoked
+            )
+        else:
+            dataset = find_asset(
+                connection,
+                sa.select(assets)
+                .join(parents, parents.c.parent == assets.c.id)
+                .where(parents.c.asset == model.id, assets.c.kind == Kind.DATASET)
+                .where(assets.c.erased.is_(None), readable(caller, now))
+                .order_by(parents.c.role != "test", parents.c.position),
+            )  # its rows are inputs of the comparison, if the caller has read access
+        limits = job_limits.requested(connection, ports.settings, body, [one.id for one in (model, dataset) if one])
+    translator = named(_framework(model))
+    if body.opset is not None and body.opset > translator.opset:
+        raise Invalid(
+            f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
+        )
+    environment, opset = resolve(translator.environment), body.opset or translator.opset
+    request: dict[str, Any] = {
+        "schema": "polyshare/translation/1",
+        "environment": environment,
+        "gate": resolve(GATE),
+        "opset": opset,
+        **({"dtype": body.dtype} if body.dtype else {}),
+        **({"example": True} if body.example is not None else {}),
+        "inputs": {
+            "model": commitment_of(model),
+            **({"dataset": commitment_of(dataset)} if dataset is not None else {}),
+        },
+        "limits": limits,
+        "allow_revoked": body.allow_revoked,
+    }
+    with ports.catalogue.reading() as connection:
+        others = connection.execute(
+            sa.select(assets, readable(caller, now).label("readable"))
+            .join(parents, parents.c.asset == assets.c.id)
+            .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION)
+        ).all()
+        is_publisher = (caller.role(model.organisation) or 0) >= Role.PUBLISHER
+        partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
+    for other in others:
+        is_usable = other.readable and other.state != State.FAILED and not other.erased and not other.revoked
+        if is_usable and is_offered(other.fields, caller) and _includes(other.request or {}, request):
+            return progress(ports, other.id), False
+    if partner is None:
+        organisation_of(caller, model.organisation)
+    linked = [(model.id, "model")]
+    if dataset is not None:
+        linked.append((dataset.id, "dataset"))
+    registration = Registration(organisation=model.organisation)
+    declaration = Declaration(
+        Kind.TRANSLATION,
+        registration,
+        Manifest(()),
+        linked,
+        request,
+        job=Action.TRANSLATE,
+        fields={
+            "format": "onnx",
+            "opset": opset,
+            "environment": environment,
+            **({PARTNER: partner} if partner else {}),
+        },
+        # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
+        once=f"translate:{model.id}:{environment}:{opset}{body.dtype or ''}:{dataset and dataset.id}:{len(others)}",
+    )
+    return declare(ports, caller, declaration, None), True
+
+
+def translate_trained(ports: Ports, asset: str) -> None:
+    """Translate a trained model on behalf of its owner. A failure does not affect the model."""
+    with ports.catalogue.reading() as connection:
+        model = find_asset(connection, sa.select(assets).where(assets.c.id == asset))
+        if model is None or model.kind != Kind.MODEL or model.state != State.TRAINED:
+            return
+        if model.erased is not None or not (model.request or {}).get("translate"):
+            return
+        if was_translated(connection, model.id):
+            return
+        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == model.id))
+        assert job is not None
+    caller = requester(job, model)
+    try:
+        with continue_trace(job.traceparent):  # one event may contain models of several traces
+            answer, _ = translate(ports, caller, Translate(model=model.id, allow_revoked=True))
+        stage, detail = "translation registered", answer.id
+    except (Invalid, Conflict, Erased) as error:
+        stage, detail = "not translated", error.message
+    with ports.catalogue.transaction() as connection:
+        lock_asset(connection, model.id)
+        if not _has_translation_stage(connection, model.id):
+            connection.execute(stages.insert().values(asset=model.id, stage=stage, at=ports.clock.now(), detail=detail))
+
+
+def was_translated(connection: sa.Connection, model: str) -> bool:
+    """Whether a model has a translation, failed or not, or was found not to be translatable."""
+    registered = sa.select(assets.c.id).join(parents, parents.c.asset == assets.c.id)
+    registered = registered.where(parents.c.parent == model, assets.c.kind == Kind.TRANSLATION)
+    first = connection.execute(registered.where(assets.c.record.is_not(None)).limit(1)).first()
+    return first is not None or _has_translation_stage(connection, model)
+
+
+def _has_translation_stage(connection: sa.Connection, model: str) -> bool:
+    query = sa.select(stages.c.row).where(
+        stages.c.asset == model, stages.c.stage.in_(("translation registered", "not translated"))
+    )
+    return connection.execute(query.limit(1)).first() is not None
+
+
+def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
+    """Whether an earlier request for a translation covers this one, so that its result can be reused."""
+    same = all(earlier.get(name) == request.get(name) for name in ("schema", "environment", "gate", "opset", "dtype"))
+    is_checked = "example" in earlier or "example" not in request  # other translations may not have read their data
+    return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
+
+
+def _framework(model: Asset) -> str | None:
+    """The model's framework according to its metadata."""
+    document = model.result_metadata or model.metadata
+    return str(Metadata.from_json(document).values().get("framework") or "") or None

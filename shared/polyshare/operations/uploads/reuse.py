@@ -1,0 +1,62 @@
+"""Files that need no upload, because the caller can read them in another asset."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets, files
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller
+from polyshare.domain.hashing import Digest
+from polyshare.domain.manifest import Manifest, is_pack
+from polyshare.errors import TooLarge
+from polyshare.operations.rule import NOT_ERASED, readable
+from polyshare.operations.uploads.blobs import below, is_of_pack
+
+
+def reusable(
+    connection: sa.Connection, ports: Ports, caller: Caller, organisation: str, manifest: Manifest
+) -> dict[str, str]:
+    """Path → key of the files that are already in an asset of the organisation readable by the caller.
+
+    Raises TooLarge.
+    """
+    if manifest.size > ports.settings.most_upload_bytes:
+        raise TooLarge(f"{manifest.size} bytes exceed the limit of {ports.settings.most_upload_bytes}")
+    paths: dict[Digest, list[str]] = {}
+    for entry in manifest.entries:
+        paths.setdefault(entry.digest, []).append(entry.path)
+    found: dict[str, str] = {}
+    for digest, key in _shared(connection, caller, organisation, sorted(paths), ports.clock.now()):
+        if key is not None:
+            found |= {path: key for path in paths[digest] if is_pack(path) == is_of_pack(key)}
+    return found
+
+
+def _shared(
+    connection: sa.Connection, caller: Caller, organisation: str, wanted: Sequence[Digest], now: float
+) -> Iterable[tuple[Digest, str | None]]:
+    """For each digest the key of one matching blob: many assets may contain the same file.
+
+    The parts must be the same too. So nobody can claim the digest of a file for other bytes that others then reuse.
+    """
+    listed = {
+        str(number): (str(digest), str(digest.size), digest.parts_root.hex()) for number, digest in enumerate(wanted)
+    }
+    columns = sa.column("key", sa.String), sa.column("value", sa.JSON)
+    row = sa.func.json_each(sa.bindparam("wanted", listed, sa.JSON)).table_valued(*columns, name="wanted").c
+    digest, size, parts_root = (row.value[position].as_string() for position in range(3))
+    blob = (
+        sa.select(files.c.key)
+        .join(assets, assets.c.id == files.c.asset)
+        .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), *below(f"{organisation}/"))
+        .where(files.c.parts_root == parts_root)
+        .where(assets.c.organisation == organisation, NOT_ERASED, readable(caller, now))
+        .order_by(files.c.key)
+        .limit(1)
+    )
+    return [
+        (wanted[int(number)], key) for number, key in connection.execute(sa.select(row.key, blob.scalar_subquery()))
+    ]

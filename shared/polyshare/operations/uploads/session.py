@@ -1,0 +1,199 @@
+"""An upload from its declaration to its end."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from hashlib import sha256
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.api import SignedUrl
+from polyshare.catalogue.tables import assets, files, multiparts, uploads
+from polyshare.context import Ports
+from polyshare.domain.assets import State
+from polyshare.domain.manifest import Entry, Manifest, is_pack
+from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.operations.uploads.blobs import Stored, below, key_of, parts_key, prefix, stored_keys
+from polyshare.operations.uploads.checks import check_early
+from polyshare.operations.uploads.parts import Wanted, complete_multipart, forget_parts, sign_parts
+from polyshare.ports import Bucket
+
+_FIRST, _FIRST_BYTES = 100, 256 * 1024 * 1024  # limits for the files whose URLs are in the first answer
+
+
+def open_upload(
+    connection: sa.Connection,
+    ports: Ports,
+    upload: str,
+    organisation: str,
+    manifest: Manifest,
+    reused: Mapping[str, str],
+) -> None:
+    """Store the manifest of an upload."""
+    values = {
+        "id": upload,
+        "organisation": organisation,
+        "files": manifest.to_json(),
+        "reused": reused,
+        "expires": ports.clock.now() + ports.settings.upload_seconds,
+    }
+    connection.execute(uploads.insert(), values)
+
+
+def put_inline(
+    ports: Ports, organisation: str, upload: str, manifest: Manifest, files: Mapping[str, bytes]
+) -> dict[str, str]:
+    """Store the files in a registration request, or packs of them. Returns their blobs by `key_of`."""
+    digests = {entry.path: entry.digest.sha256.hex() for entry in manifest.entries}
+    stored = {}
+    for path, data in files.items():
+        key = key_of(organisation, upload, path, len(data), digests[path])
+        stored[key] = f"{key}-{sha256(data).hexdigest()}" if is_pack(path) else key
+        ports.store().put(Bucket.BLOBS, stored[key], data)
+    return stored
+
+
+def missing(ports: Ports, upload: sa.Row[Any]) -> list[str]:
+    """The paths of an open upload that are not completely uploaded. The store lists large files only when complete."""
+    there = stored_keys(ports, upload.organisation, upload.id)
+    return [
+        entry.path
+        for entry in Manifest.from_json(upload.files).entries
+        if entry.path not in upload.reused and _key(upload, entry) not in there
+    ]
+
+
+def sign_first(
+    ports: Ports, organisation: str, upload: str, manifest: Manifest, absent: Sequence[str]
+) -> dict[str, SignedUrl]:
+    """Signed PUT URLs for the first missing single-part files, which saves small uploads a request."""
+    declared = {entry.path: entry for entry in manifest.entries}
+    signed: dict[str, SignedUrl] = {}
+    total = 0
+    for path in absent:
+        digest = declared[path].digest
+        if is_pack(path):  # the client makes it when it is missing
+            continue
+        total += digest.size
+        if len(signed) == _FIRST or total > _FIRST_BYTES:
+            break
+        if digest.parts == 1:
+            key = key_of(organisation, upload, path, digest.size, digest.sha256.hex())
+            seconds = ports.settings.url_seconds
+            request = ports.store().sign_put(Bucket.BLOBS, key, sha256=digest.sha256, seconds=seconds)
+            signed[path] = SignedUrl(request.url, dict(request.headers))
+    return signed
+
+
+def sign(ports: Ports, upload: str, wanted: Sequence[tuple[str, int, bytes]]) -> list[SignedUrl | None]:
+    """Signed PUT URLs for (path, part, sha256) of an upload; None for parts of large files that are already uploaded.
+
+    Raises NotFound, Conflict if the upload is closed, Invalid for a path or part that was not declared.
+    """
+    with ports.catalogue.reading() as connection:
+        row = _open(connection, upload)
+    declared = {item["path"]: item for item in row.files}
+    unsigned: list[Wanted | None] = []
+    for path, part, digest in wanted:
+        if path not in declared:
+            raise Invalid(f"{path[:200]!r} is not a file of this upload")
+        entry = Entry.from_json(declared[path])
+        key = _key(row, entry)
+        if is_pack(path):
+            key += f"-{digest.hex()}"
+        elif entry.parts[part - 1 : part] != (digest,):
+            raise Invalid(f"part {part} of {path[:200]!r} was not declared with this digest")
+        unsigned.append(None if path in row.reused else Wanted(key, entry.size, part, digest))
+    if any(is_pack(path) for path, _, _ in wanted):
+        check_early(ports, row)
+    _keep_open(ports, row)
+    return sign_parts(ports, upload, unsigned)
+
+
+def _keep_open(ports: Ports, upload: sa.Row[Any]) -> None:
+    """An upload expires only if its client has stopped: large ones take days."""
+    later = ports.clock.now() + ports.settings.upload_seconds
+    if upload.expires < later - ports.settings.upload_seconds / 2:
+        same = uploads.c.id == upload.id, uploads.c.expires == upload.expires
+        with ports.catalogue.transaction() as connection:
+            connection.execute(uploads.update().where(*same).values(expires=later))
+
+
+def collect(
+    ports: Ports,
+    organisation: str,
+    upload: str,
+    manifest: Manifest,
+    reused: Mapping[str, str],
+    inline: Mapping[str, str] = {},
+) -> list[Stored]:
+    """The stored files of a manifest. Completes multipart uploads; raises Conflict naming the missing files.
+
+    Files are not read again: the store has checked them against the checksum in the signed URL. `inline` are those that
+    `put_inline` has just stored.
+    """
+    store = ports.store()
+    there = inline if len(inline) + len(reused) == len(manifest.entries) else stored_keys(ports, organisation, upload)
+    names: dict[str, sa.Row[Any]] = {}
+    if any(entry.digest.parts > 1 for entry in manifest.entries):
+        with ports.catalogue.reading() as connection:
+            names = {r.key: r for r in connection.execute(sa.select(multiparts).where(multiparts.c.upload == upload))}
+    stored, absent = [], []
+    for entry in manifest.entries:
+        key = reused.get(entry.path) or key_of(organisation, upload, entry.path, entry.size, entry.digest.sha256.hex())
+        stored.append(Stored(entry, key))
+        if entry.path in reused:
+            continue
+        if entry.digest.parts == 1:
+            if key in there:
+                stored[-1] = Stored(entry, there[key])
+            else:
+                absent.append(entry.path)
+        elif key not in names or not (names[key].completed or complete_multipart(ports, names[key], entry)):
+            absent.append(entry.path)
+    if absent:
+        raise Conflict(f"{len(absent)} files are not uploaded yet, including {absent[0][:200]!r}", missing=absent[:100])
+    for item in stored:
+        if item.entry.path not in reused and item.entry.digest.parts > 1:
+            store.put(Bucket.BLOBS, parts_key(item.key), json.dumps([p.hex() for p in item.entry.parts]).encode())
+    store.flush(Bucket.BLOBS)  # before the catalogue says that they are there
+    return stored
+
+
+def close(connection: sa.Connection, upload: str) -> None:
+    """Close an upload to further files."""
+    connection.execute(uploads.update().where(uploads.c.id == upload).values(closed=True))
+
+
+def drop(ports: Ports, organisation: str, upload: str) -> None:
+    """Delete an upload, except blobs that an asset uses."""
+    store = ports.store()
+    listed = [item.key for item in store.list(Bucket.BLOBS, prefix(organisation, upload))]
+    with ports.catalogue.reading() as connection:
+        unfinished = connection.execute(
+            sa.select(multiparts).where(multiparts.c.upload == upload, ~multiparts.c.completed)
+        ).all()
+        mine = connection.scalars(sa.select(files.c.key).where(*below(prefix(organisation, upload))))
+        used = set(mine)
+    for row in unfinished:
+        store.abort_multipart(Bucket.BLOBS, row.key, row.multipart)
+    store.delete(Bucket.BLOBS, [key for key in listed if key.removesuffix(".parts") not in used])
+    with ports.catalogue.transaction() as connection:
+        forget_parts(connection, upload)
+        connection.execute(uploads.delete().where(uploads.c.id == upload, uploads.c.expires < ports.clock.now()))
+
+
+def _open(connection: sa.Connection, upload: str) -> sa.Row[Any]:
+    its_asset = sa.select(uploads, assets.c.state, assets.c.reason).join(assets, assets.c.id == uploads.c.id)
+    row = connection.execute(its_asset.where(uploads.c.id == upload)).first()
+    if row is None:
+        raise NotFound(f"there is no upload {upload}")
+    if row.closed or row.state == State.FAILED:
+        raise Conflict(f"upload {upload} is closed" + (f": {row.reason}" if row.reason else ""))
+    return row
+
+
+def _key(upload: sa.Row[Any], entry: Entry) -> str:
+    return key_of(upload.organisation, upload.id, entry.path, entry.size, entry.digest.sha256.hex())

@@ -1,0 +1,43 @@
+"""Files with secrets: reading them, and writing them atomically and durably."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from pathlib import Path
+
+from polyshare.errors import Misconfigured
+
+
+def read_secret(path: str, setting: str) -> str:
+    """Read a secret from its file. Raises Misconfigured, which names the setting and not the secret."""
+    try:
+        secret = Path(path).read_text().strip()
+    except OSError as error:
+        raise Misconfigured(f"can't read {path!r}, set in POLYSHARE_{setting.upper()}: {error.strerror}") from error
+    if not secret:
+        raise Misconfigured(f"{path!r}, set in POLYSHARE_{setting.upper()}, is empty")
+    return secret
+
+
+def write_private(path: Path, content: str | bytes) -> None:
+    """Write a file atomically and sync it to disk; only its owner can read it."""
+    draft = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
+    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    try:
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(content.encode() if isinstance(content, str) else content)
+            file.flush()
+            os.fsync(file.fileno())
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+
+
+def sync(path: Path | str) -> None:
+    """Sync a file or a folder's entries to disk. Raises OSError."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,98 @@
+"""Searching and downloading."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from polyshare import api
+from polyshare.errors import Unauthenticated
+from polyshare.operations.compat import hub
+from polyshare.operations.reading.fetch_asset import note_read, sign
+from polyshare.operations.reading.lineage import listing
+from polyshare.transport.packs import LARGEST_FILE
+from polyshare.web.hub.protocol import answered, as_json, named
+from polyshare.web.route import Answer, Call, Content
+
+
+@answered
+def search(call: Call) -> Answer:
+    """Search models or datasets by name."""
+    author, words = call.query.get("author", ""), call.query.get("search", "").rpartition("/")[2]
+    found = []
+    for kind in hub.kinds(call.path["kind"]):
+        found += listing(call.ports, call.caller, kind=kind.label, organisation=author, q=words, limit=100).assets
+    found = [one for one in found if not one.revoked and not one.erased]
+    newest = {f"{one.organisation}/{one.name}": one for one in reversed(found) if one.name and one.address}
+    shown = [
+        {"id": name, "sha": (one.address or "").removeprefix("0x"), "private": one.visibility != "public", "tags": []}
+        for name, one in reversed(newest.items())
+    ]
+    return Answer(200, as_json(shown[: call.integer("limit", 100, maximum=1000)]))
+
+
+@answered
+def info(call: Call) -> Answer:
+    """A repository and its files."""
+    found = _repository(call)
+    detailed = call.query.get("blobs", "").lower() == "true"
+    keep = ("size", "lfs") if detailed else ()
+    siblings = [
+        {"rfilename": path, **{name: hub.entry(file)[name] for name in keep}} for path, file in found.files.items()
+    ]
+    about = {"id": found.name, "sha": found.commit, "private": found.is_private, "tags": [], "siblings": siblings}
+    return Answer(200, as_json({**about, "modelId": found.name, "disabled": False, "gated": False}))
+
+
+@answered
+def tree(call: Call) -> Answer:
+    """The files in a folder."""
+    recursive = call.query.get("recursive", "").lower() in ("true", "1")
+    return Answer(200, as_json(list(_repository(call).entries(call.path.get("path", ""), recursive=recursive))))
+
+
+@answered
+def paths_info(call: Call) -> Answer:
+    """Some files, by their paths."""
+    found, wanted = _repository(call), call.body.get("paths", [])
+    paths = [path for path in (wanted if isinstance(wanted, list) else [wanted]) if isinstance(path, str)]
+    return Answer(200, as_json([hub.entry(found.files[path]) for path in paths if path in found.files]))
+
+
+@answered
+def resolve(call: Call) -> Answer:
+    """A file: small ones are answered directly, others by a redirect to the object store."""
+    found, path = _repository(call), call.path["path"]
+    headers = {"x-repo-commit": found.commit}
+    file = found.files.get(path)
+    if file is None:
+        message = f"{found.name} has no file {path[:200]!r}"
+        return Answer(404, as_json({"error": message}, {**headers, "x-error-code": "EntryNotFound"}))
+    headers |= {"etag": f'"{file.sha256}"', "accept-ranges": "bytes"}
+    if file.size <= LARGEST_FILE:
+        start, end, status = 0, file.size, 200
+        if wanted := re.fullmatch(r"bytes=(\d{1,18})-(\d{0,18})", call.headers.get("range", "")):
+            start, end, status = int(wanted[1]), min(int(wanted[2] or file.size) + 1, file.size), 206
+            headers["content-range"] = f"bytes {start}-{end - 1}/{file.size}"
+
+        def read() -> Iterator[bytes]:  # not for HEAD
+            note_read(call.ports, call.caller, found.asset.id)
+            yield found.read(call.ports, file)[start:end]
+
+        return Answer(status, Content(read(), max(0, end - start), "application/octet-stream", headers))
+    (signed,) = sign(call.ports, call.caller, found.asset.id, api.AskDownloadUrls(paths=[path]))
+    headers |= {"location": signed.url, "x-linked-etag": f'"{file.sha256}"', "x-linked-size": str(file.size)}
+    return Answer(302, Content(iter(()), 0, "text/plain", headers))
+
+
+def whoami(call: Call) -> Answer:
+    """The caller."""
+    if not call.caller.subject:
+        raise Unauthenticated("this needs a token: set HF_TOKEN")
+    organisations = [{"name": name, "type": "org"} for name in call.caller.organisations]
+    return Answer(200, as_json({"type": "user", "name": call.caller.subject, "orgs": organisations, "auth": {}}))
+
+
+def _repository(call: Call) -> hub.Repository:
+    kind, name = named(call)
+    return hub.find(call.ports, call.caller, kind, name, call.path.get("revision", "main"))

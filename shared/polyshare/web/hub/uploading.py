@@ -1,0 +1,97 @@
+"""Creating repositories, uploading and committing."""
+
+from __future__ import annotations
+
+from polyshare.domain.assets import Visibility
+from polyshare.domain.hashing import part_size
+from polyshare.domain.manifest import check_path
+from polyshare.errors import Invalid
+from polyshare.operations.compat import hub_commits
+from polyshare.transport.packs import LARGEST_FILE
+from polyshare.web.hub.protocol import answered, as_json, named, url_of
+from polyshare.web.route import Answer, Call, Content
+
+_SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files before it commits them
+
+
+@answered
+def create(call: Call) -> Answer:
+    """Reserve a name."""
+    body: hub_commits.Create = call.body
+    public = body.visibility == "public" or body.private is False
+    name, is_new = hub_commits.create(
+        call.ports,
+        call.caller,
+        f"{body.type or 'model'}s",
+        body.organization,
+        body.name,
+        Visibility.PUBLIC if public else Visibility.ORGANISATION,
+    )
+    about = {"name": name, "url": url_of(call, f"{body.type or 'model'}s", name)}
+    return Answer(200, as_json(about)) if is_new else Answer(409, as_json({**about, "error": f"{name} exists already"}))
+
+
+def validate_yaml(call: Call) -> Answer:
+    """Accept the metadata in a README.md: they are a file like others here."""
+    return Answer(200, as_json({"errors": [], "warnings": []}))
+
+
+@answered
+def preupload(call: Call) -> Answer:
+    """How to send each file: in the commit, or before it to the store."""
+    kind, name = named(call)
+    base = hub_commits.newest(call.ports, call.caller, kind, name)
+    files = []
+    for file in call.body.files:
+        is_large = file.size > LARGEST_FILE or file.path.endswith(_SENT_FIRST)
+        known, mode = base.files.get(check_path(file.path)), "lfs" if is_large else "regular"
+        oid = hub_commits.checked_sha256(base, known) if known and mode == "lfs" else None
+        is_hidden = any(part.startswith(".") for part in file.path.split("/"))  # polyshare registers no hidden files
+        files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": is_hidden, "oid": oid})
+    return Answer(200, as_json({"files": files}))
+
+
+@answered
+def start_uploads(call: Call) -> Answer:
+    """URLs for files that are sent to the store, in Git LFS's form with the Hub's extension for large files."""
+    kind, name = named(call)
+    wanted = list({one.oid: one for one in call.body.objects}.values())  # clients list a file once for each path
+    here, objects = url_of(call, kind, name) + ".git/info/lfs/objects", []
+    urls = hub_commits.start_uploads(call.ports, call.caller, kind, name, wanted)
+    for one, parts in zip(wanted, urls, strict=True):
+        header = {f"{number:05}": url for number, url in enumerate(parts, 1)} | {"chunk_size": str(part_size(one.size))}
+        actions = {"upload": {"href": f"{here}/sent", "header": header}, "verify": {"href": f"{here}/verify"}}
+        about = {"oid": one.oid, "size": one.size, "authenticated": True}
+        objects.append({**about, "actions": actions} if parts else about)
+    return Answer(200, as_json({"transfer": "multipart", "objects": objects}))
+
+
+def sent(call: Call) -> Answer:
+    """Nothing: clients send no token here. They then call `verify` with one."""
+    return Answer(200, as_json({}))
+
+
+@answered
+def verify(call: Call) -> Answer:
+    """Check a file in the store."""
+    hub_commits.check(call.ports, call.caller, *named(call), call.body)
+    return Answer(200, as_json({}))
+
+
+@answered
+def commit(call: Call) -> Answer:
+    """Register the next version."""
+    kind, name = named(call)
+    if call.path["revision"] != "main" or call.query.get("create_pr"):
+        raise Invalid("a registry has versions, but no branches or pull requests: commit to main")
+    assert call.file is not None
+    oid = hub_commits.commit(call.ports, call.caller, kind, name, call.file.content)
+    url = f"{url_of(call, kind, name)}/commit/{oid}"
+    return Answer(200, as_json({"success": True, "commitOid": oid, "commitUrl": url}))
+
+
+def no_xet(call: Call) -> Answer:
+    """Explain how to upload large files. The client shows only the URL that failed, so that has the reason."""
+    kind, name = named(call)
+    reason = url_of(call, kind, name) + "/this-registry-has-no-Xet-storage/set-HF_HUB_DISABLE_XET=1"
+    return Answer(302, Content(iter(()), 0, "text/plain", {"location": reason}))

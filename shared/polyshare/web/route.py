@@ -1,0 +1,89 @@
+"""A route, and what its handler gets and returns."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller
+from polyshare.errors import (
+    Invalid,
+)
+from polyshare.web.form import FormFile
+
+_NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]{1,9})?")
+
+Auth = Literal["user", "anyone", "job", "platform"]  # platform: requests with the event token
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    """A parsed request, as passed to a route's handler."""
+
+    ports: Ports
+    caller: Caller
+    path: Mapping[str, str]
+    query: Mapping[str, str]
+    body: Any
+    token: str  # a job's token, or ""
+    idempotency_key: str | None
+    file: FormFile | None = None
+    authorization: str = ""  # the header, or what a session's cookie stands for
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+    def number(self, name: str, default: float, *, maximum: float) -> float:
+        """A number from 0 to `maximum` in the query string. Raises Invalid."""
+        text = self.query.get(name)
+        if text is None:
+            return default
+        if not _NUMBER.fullmatch(text):
+            raise Invalid(f"query parameter {name} is not a decimal number, such as 10 or 0.5")
+        value = float(text)
+        if not 0 <= value <= maximum:
+            raise Invalid(f"query parameter {name} is not between 0 and {maximum:g}")
+        return value
+
+    def integer(self, name: str, default: int, *, maximum: int) -> int:
+        """An integer from 0 to `maximum` in the query string. Raises Invalid."""
+        if "." in self.query.get(name, ""):
+            raise Invalid(f"query parameter {name} is not an integer")
+        return int(self.number(name, default, maximum=maximum))
+
+
+@dataclass(frozen=True, slots=True)
+class Content:
+    """A streamed response body."""
+
+    pieces: Iterator[bytes]
+    size: int
+    media_type: str
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """A status and a body (a value of polyshare.api, Content, or None for 204)."""
+
+    status: int
+    body: Any = None
+
+
+Handler = Callable[[Call], Answer | Awaitable[Answer]]
+
+
+@dataclass(frozen=True, slots=True)
+class Route:
+    """One operation of a function. `answers` (status → type) describes its responses for OpenAPI."""
+
+    method: Literal["GET", "POST", "PUT"]
+    path: str  # each {parameter} is one URL-encoded segment
+    handler: Handler
+    answers: Mapping[int, type[Any] | None]
+    body: Any = None  # a type
+    auth: Auth = "user"
+    query: Sequence[str] = ()
+    file: str = ""  # name of the file field of a multipart/form-data body; * for the body itself
+    admit: Callable[[Call], object] | None = None  # access check before the body is read

@@ -1,0 +1,1 @@
+"""The handlers of the function page. `web.pages` renders their answers."""

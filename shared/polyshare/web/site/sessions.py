@@ -1,0 +1,69 @@
+"""Signing in and out, and invitations."""
+
+from __future__ import annotations
+
+from polyshare import api
+from polyshare.errors import Unauthenticated
+from polyshare.operations.governance import sign_in
+from polyshare.web import pages
+from polyshare.web.pages import Page, Redirect, oidc
+from polyshare.web.request import caller_of
+from polyshare.web.route import Answer, Call
+
+
+def offer_link(call: Call) -> Answer:
+    """A code that signs a browser in once, with the token of this request."""
+    if not call.authorization.startswith("Bearer "):
+        raise Unauthenticated("this needs a token: run polyshare login")
+    seconds = sign_in.INVITATION_SECONDS if call.body.invitation else sign_in.BROWSER_SECONDS
+    return Answer(200, api.SignInCode(sign_in.offer(call.ports, call.authorization.removeprefix("Bearer "), seconds)))
+
+
+def invitation(call: Call) -> Answer:
+    """What a client pins when it joins this registry."""
+    return Answer(200, sign_in.invitation(call.ports))
+
+
+def join(call: Call) -> Answer:
+    """The token of an invitation, once."""
+    token = sign_in.redeem(call.ports, call.body.code)
+    user = caller_of(call.ports, f"Bearer {token}", call.ports.clock.now())
+    return Answer(200, api.Joined(token, next(iter(user.organisations), None)))
+
+
+def use_link(call: Call) -> Answer:
+    """Ask whether to sign in with a one-time link: it may be from somebody else, who wants what is then registered."""
+    code = call.query.get("code", "")
+    token = sign_in.redeem(call.ports, code, keep=True)
+    user = caller_of(call.ports, f"Bearer {token}", call.ports.clock.now())
+    values = {"user": user.subject, "organisations": ", ".join(user.organisations), "code": code}
+    return Answer(200, Page("sign-in.html", values))
+
+
+def begin_session(call: Call) -> Answer:
+    """Sign in with a one-time link."""
+    return Answer(303, Redirect("/", token=sign_in.redeem(call.ports, call.body.get("code", ""))))
+
+
+def issuer(call: Call) -> Answer:
+    """Sign in with the registry's issuer."""
+    if not call.ports.settings.oidc_client:
+        raise Unauthenticated("this registry's page has no sign-in of its own")
+    address, secret = oidc.begin(call.ports.settings)
+    return Answer(303, Redirect(address, secret=secret))
+
+
+def signed_in(call: Call) -> Answer:
+    """The way back from the issuer."""
+    if "code" not in call.query:
+        raise Unauthenticated(
+            f"the issuer refused this sign-in: {call.query.get('error_description', 'sign in again')}"
+        )
+    secret = pages.cookie(call.headers, pages.SECRET)
+    token = oidc.finish(call.ports.settings, secret, call.query.get("state", ""), call.query["code"])
+    return Answer(303, Redirect("/", token=token, secret=""))
+
+
+def sign_out(call: Call) -> Answer:
+    """End the session."""
+    return Answer(303, Redirect("/", token=""))
