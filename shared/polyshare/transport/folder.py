@@ -22,8 +22,8 @@ from polyshare.domain.hashing import Hashed
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
 from polyshare.errors import Invalid, Mismatch
-from polyshare.transport import packs, small_files, tar
-from polyshare.transport.hashing import hash_file, hash_files, sha256_files
+from polyshare.transport import packs, tar
+from polyshare.transport.hashing import hash_file, hash_files, read_small, sha256_files
 from polyshare.transport.progress import Progress, with_progress
 
 _READING = Lock()  # packs: more threads would mostly wait for each other
@@ -55,7 +55,7 @@ class Source(msgspec.Struct, frozen=True, gc=False):
             with _READING:
                 return b"".join(tar.pieces((file.path, file.size, iter([file.read()])) for file in self.files))
         try:
-            data = small_files.read(self.file, self.size)
+            data = read_small(self.file, self.size)
         except OSError as error:
             raise Invalid(f"{self.file} can't be read: {error.strerror}") from error
         if data is None:

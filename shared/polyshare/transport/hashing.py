@@ -7,7 +7,7 @@ import os
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import CancelledError, ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from functools import partial
 from io import FileIO
 from pathlib import Path
@@ -15,11 +15,9 @@ from typing import TypeVar
 
 from polyshare.domain.hashing import SMALLEST_PART, Digest, Hashed, part_count, part_range
 from polyshare.errors import Mismatch
-from polyshare.transport.small_files import Processes
 
 _READ = 1024 * 1024  # bytes per read: small enough to stay in the CPU cache for hashing
 _SMALL = 64 * 1024  # bytes
-_FEW = 1000  # small files: starting processes for them would take longer
 _File = tuple[Path | str, int]  # with its size
 OnBytes = Callable[[int], None]  # called with the number of bytes; negative when the transfer of a part restarts
 T = TypeVar("T")
@@ -52,6 +50,16 @@ def sha256_files(
     return _hash_all(paths, sizes, None, on_bytes, _sha256_one, lambda size, sha256: sha256)
 
 
+def read_small(path: Path | str, size: int) -> bytes | None:
+    """A file of this size, or None if it has another one. `open` needs three times as many system calls."""
+    fd = os.open(path, os.O_RDONLY | getattr(os, "O_BINARY", 0))
+    try:
+        data = os.read(fd, size + 1)
+    finally:
+        os.close(fd)
+    return data if len(data) == size else None
+
+
 def _hash_all(
     paths: Iterable[Path | str],
     sizes: Iterable[int] | None,
@@ -63,7 +71,6 @@ def _hash_all(
     """`result` makes the same as `hash_one` from the size and SHA-256 of a small file."""
     workers = workers or os.cpu_count() or 1
     files = zip(paths, sizes, strict=True) if sizes else ((path, os.stat(path).st_size) for path in paths)
-    small = 0
     ended = False
 
     def advance(count: int) -> None:
@@ -71,27 +78,27 @@ def _hash_all(
             raise CancelledError  # nobody waits for the results
         on_bytes(count)
 
-    def here(task: Sequence[_File]) -> list[T]:
+    def large(task: Sequence[_File]) -> list[T]:
         return [hash_one(path, advance) for path, _ in task]
 
-    def elsewhere(task: Sequence[_File]) -> list[T]:
-        found = processes.hash([(os.fsencode(path), size) for path, size in task])
-        if found is None:
-            return here(task)  # raises the error, if a file has one
+    def small(task: Sequence[_File]) -> list[T]:
+        found = []
+        for path, size in task:
+            data = read_small(path, size)
+            found.append(
+                hash_one(path, lambda n: None) if data is None else result(size, hashlib.sha256(data).digest())
+            )
         advance(sum(size for _, size in task))
-        return [result(size, sha256) for (_, size), sha256 in zip(task, found, strict=True)]
+        return found
 
-    with closing(Processes(workers)) as processes, ThreadPoolExecutor(workers, thread_name_prefix="hash") as pool:
+    with ThreadPoolExecutor(workers, thread_name_prefix="hash") as pool:
         results: deque[Callable[[], list[T]]] = deque()
         try:
             for task in _tasks(files):
                 if sum(size for _, size in task) >= len(task) * _SMALL:
-                    results.append(pool.submit(here, task).result)
-                elif workers == 1 or small < _FEW:
-                    small += len(task)
-                    results.append(partial(here, task))
-                else:
-                    results.append(pool.submit(elsewhere, task).result)
+                    results.append(pool.submit(large, task).result)
+                else:  # threads would mostly wait for each other
+                    results.append(partial(small, task))
                 if len(results) > 2 * workers:
                     yield from results.popleft()()
             while results:

@@ -2,7 +2,6 @@ import hashlib
 import os
 import shutil
 import signal
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from polyshare.domain.hashing import (
+    LARGEST_FILE,
     MOST_PARTS,
     SMALLEST_PART,
     Digest,
@@ -22,11 +22,11 @@ from polyshare.domain.hashing import (
 )
 from polyshare.domain.tree import root
 from polyshare.errors import Invalid, Mismatch
-from polyshare.transport import hashing, small_files
+from polyshare.transport import hashing
 from polyshare.transport.hashing import hash_file, hash_files, sha256_files
 
 
-@given(st.integers(min_value=0, max_value=hashing.LARGEST_FILE))
+@given(st.integers(min_value=0, max_value=LARGEST_FILE))
 def test_parts_cover_any_file_within_the_part_limit(size: int) -> None:
     count = part_count(size)
     assert 1 <= count <= MOST_PARTS
@@ -88,7 +88,7 @@ def many(folder: Path, count: int) -> list[Path]:
     return paths
 
 
-@pytest.mark.parametrize("count", [500, 3000])  # the latter are hashed by processes
+@pytest.mark.parametrize("count", [500, 3000])
 def test_many_files_are_hashed_in_order_and_counted_once(tmp_path: Path, count: int) -> None:
     paths = many(tmp_path, count)
     counted: list[int] = []
@@ -96,18 +96,6 @@ def test_many_files_are_hashed_in_order_and_counted_once(tmp_path: Path, count: 
     assert [h.digest for h in hashed] == [digest_bytes(p.read_bytes()) for p in paths]
     assert list(sha256_files(paths)) == [h.digest.sha256 for h in hashed]
     assert sum(counted) == sum(p.stat().st_size for p in paths)
-
-
-def test_files_are_hashed_if_no_process_can_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "executable", "/nowhere")
-    paths = many(tmp_path, 3000)
-    assert [h.digest.size for h in hash_files(paths, workers=2)] == [p.stat().st_size for p in paths]
-
-
-def test_files_are_hashed_if_their_process_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(small_files, "__file__", "/dev/null")  # it ends at once
-    paths = many(tmp_path, 3000)
-    assert [h.digest.size for h in hash_files(paths, workers=2)] == [p.stat().st_size for p in paths]
 
 
 def test_file_deleted_during_hashing_is_named(tmp_path: Path) -> None:
@@ -125,7 +113,7 @@ def test_file_larger_than_expected_is_hashed_whole(tmp_path: Path) -> None:
     assert last == hash_file(paths[-1])
 
 
-@pytest.mark.parametrize("size", [1000, SMALLEST_PART + 1])
+@pytest.mark.parametrize("size", [100_000, SMALLEST_PART + 1])  # smaller files are read at once
 def test_file_changed_during_hashing_is_refused(tmp_path: Path, size: int) -> None:
     path = tmp_path / "growing"
     path.write_bytes(b"1" * size)
@@ -165,6 +153,10 @@ def test_hashing_stops_soon_when_it_is_interrupted(tmp_path: Path) -> None:
         if len(counted) == 1:
             os.kill(os.getpid(), signal.SIGINT)
 
-    with pytest.raises(KeyboardInterrupt):
-        hash_file(path, on_bytes=count)
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a script's background jobs ignore it
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            hash_file(path, on_bytes=count)
+    finally:
+        signal.signal(signal.SIGINT, before)
     assert sum(counted) < SMALLEST_PART
