@@ -45,7 +45,6 @@ def follow(profile: Profile, current: Callable[[], Chain]) -> Profile:
             check_contracts(node, successor)
     except PolyshareError:  # verification reports the problem
         return profile
-    nonces = (nonce.to_bytes(2, "big").lstrip(b"\0") for nonce in range(_MOST_NONCES + 1))
-    if all(keccak256(rlp.encode([owner[12:], nonce]))[12:] != successor.registry for nonce in nonces):
+    if all(keccak256(rlp.encode([owner[12:], nonce]))[12:] != successor.registry for nonce in range(_MOST_NONCES + 1)):
         return profile
     return replace(profile, ledger={"rpc": url, **trust_root_document(successor)})

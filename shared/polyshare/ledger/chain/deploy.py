@@ -20,6 +20,7 @@ from polyshare.ledger.chain.read import check_contracts, selector
 from polyshare.ledger.chain.signing import sign_transaction
 from polyshare.ledger.chain.writer import is_writer, nonce_at, send_raw, wait_for_receipt
 from polyshare.ledger.embedded.journal import Journal
+from polyshare.ledger.proofs import rlp
 from polyshare.ledger.rpc import Rpc, hexadecimal, octets
 from polyshare.ports import TrustRoot
 
@@ -161,8 +162,6 @@ def read_address(rpc: Rpc, contract: bytes, function: str, *arguments: bytes) ->
 
 def created_address(sender: bytes, nonce: int) -> bytes:
     """The address of a contract that an account creates at a nonce (CREATE, yellow paper §7)."""
-    import rlp
-
     return keccak256(rlp.encode([sender, nonce]))[12:]
 
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import cast
 
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured
 from polyshare.ledger.chain.keys import ORDER, Signer, load_key
+from polyshare.ledger.proofs import rlp
 from polyshare.ports import SignedTransaction
 
 
@@ -25,9 +27,7 @@ def sign_transaction(
     signer: Signer, *, chain_id: int, nonce: int, gas: int, to: bytes | None, data: bytes
 ) -> SignedTransaction:
     """Sign a contract call, or without `to` a contract creation, at a gas price of zero."""
-    import rlp
-
-    fields = [nonce, 0, gas, to or b"", 0, data]
+    fields: list[rlp.Encodable] = [nonce, 0, gas, to or b"", 0, data]
     digest = keccak256(rlp.encode([*fields, chain_id, 0, 0]))
     r, s = signer.sign(digest)
     s = min(s, ORDER - s)  # both are valid signatures; nodes accept only the lower (EIP-2)
@@ -37,9 +37,7 @@ def sign_transaction(
 
 def nonce_of(raw: bytes) -> int:
     """The nonce of a signed transaction."""
-    import rlp
-
-    return int.from_bytes(rlp.decode(raw)[0], "big")
+    return rlp.number(cast(list[rlp.Item], rlp.decode(raw))[0])
 
 
 def _recovery_id(address: bytes, digest: bytes, r: int, s: int) -> int:

@@ -1,18 +1,23 @@
-"""RLP, Ethereum's encoding of headers and trie nodes: nested lists of byte strings.
+"""RLP, Ethereum's encoding of transactions, headers and trie nodes: nested lists of byte strings.
 
 The decoder accepts only the canonical form. The package rlp takes a second to import, so only tests use it, to compare.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from polyshare.errors import Invalid
 
 Item = bytes | list["Item"]
+Encodable = bytes | int | Sequence["Encodable"]
 _DEEPEST = 8  # nested lists
 
 
-def encode(item: Item) -> bytes:
-    if isinstance(item, list):
+def encode(item: Encodable) -> bytes:
+    if isinstance(item, int):
+        item = item.to_bytes((item.bit_length() + 7) // 8, "big")
+    if not isinstance(item, bytes):
         return _with_length(0xC0, b"".join(map(encode, item)))
     return item if len(item) == 1 and item[0] < 0x80 else _with_length(0x80, item)
 
