@@ -8,10 +8,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import MISSING, dataclass, field, fields
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
+from polyshare.domain import decoding
 from polyshare.errors import Misconfigured
 
 
@@ -20,27 +24,27 @@ class Settings:
     """All settings of a function."""
 
     database: str  # SQLAlchemy URL: sqlite://…, or postgresql://…?password_file=PATH
-    s3_endpoint: str
+    s3_endpoint: str  # URL of the object store
     functions_url: str  # template with {function}; functions and jobs must be able to reach it
     event_token_file: str  # shared secret that authenticates or signs events between functions
-    jwt_issuer: str
+    jwt_issuer: str  # the issuer of users' tokens
     jwks_file: str  # the issuer's public keys; "": read the issuer's discovery document
     oidc_issuer: str = ""  # where people sign in, if it is not jwt_issuer
     oidc_client: str = ""  # client id of the registry there; "": people use polyshare web, and tokens
-    oidc_scope: str = "openid"
+    oidc_scope: str = "openid"  # scopes that a sign-in requests
     oidc_audience: str = "polyshare"  # of the access tokens
     oidc_groups: Mapping[str, Any] = field(default_factory=dict)  # group → {organisation: role}; {}: the claim orgs
-    oidc_groups_claim: str = "groups"
+    oidc_groups_claim: str = "groups"  # the claim with a user's groups
     broker_url: str = ""  # Knative broker for events; "": post them directly to the functions
     database_pool: int = 4  # PostgreSQL connections per function instance
     s3_access_key_file: str = ""  # "" for both: the role from boto3's credential chain, such as IRSA
-    s3_secret_key_file: str = ""
-    s3_region: str = "us-east-1"
+    s3_secret_key_file: str = ""  # file with the secret of the access key
+    s3_region: str = "us-east-1"  # region of the buckets
     s3_public_endpoint: str = ""  # the address for clients, if different
     s3_folder: str = ""  # where the embedded store keeps its files, which the registry syncs to disk
-    bucket_blobs: str = "polyshare-blobs"
-    bucket_journal: str = "polyshare-journal"
-    bucket_inbox: str = "polyshare-inbox"
+    bucket_blobs: str = "polyshare-blobs"  # bucket for the files of assets
+    bucket_journal: str = "polyshare-journal"  # bucket from which the catalogue can be rebuilt
+    bucket_inbox: str = "polyshare-inbox"  # bucket for datasets that users drop
     inbox_role: str = ""  # ARN of the role for inbox credentials; unused in the embedded stack
     inbox_seconds: int = 3600  # lifetime of inbox credentials
     sts_endpoint: str = ""  # STS endpoint for inbox credentials; "": AWS
@@ -51,11 +55,11 @@ class Settings:
     ledger_kms_key: str = ""  # instead of the file: ID or ARN of a key in AWS KMS
     trust_root: Mapping[str, Any] = field(default_factory=dict)  # chain_id, registry, definitions
     runner: str = "local"  # "local": a spool folder; "argo": Argo Workflows on a cluster
-    runner_spool: str = ""
+    runner_spool: str = ""  # the local runner's folder of jobs
     runner_namespace: str = ""  # for jobs; default: the function's own namespace
     runner_api: str = ""  # the cluster's API server; this and the next two default to the function's cluster
     runner_token_file: str = ""  # of the service account polyshare-runner
-    runner_ca_file: str = ""
+    runner_ca_file: str = ""  # certificate authority of the cluster's API server
     runner_volumes: str = ""  # storage class of the jobs' volumes; "": the cluster's default
     gpu_types: Mapping[str, Any] = field(default_factory=dict)  # name → the node_selector and tolerations of its nodes
     registries: str = ""  # image registries on private addresses, comma-separated; http://host:port for plain HTTP
@@ -71,7 +75,7 @@ class Settings:
     job_maxima: Mapping[str, Any] = field(default_factory=dict)  # that a job can ask for, by the same names
     organisation_maxima: Mapping[str, Any] = field(default_factory=dict)  # running at a time: {"jobs": 4, "gpus": 2}
     sweep_seconds: float = 2.0  # between two sweeps of the embedded stack
-    most_upload_bytes: int = 5 * 1024**4
+    most_upload_bytes: int = 5 * 1024**4  # largest size of all files of one upload
 
     @property
     def people_issuer(self) -> str:
@@ -99,21 +103,15 @@ class Settings:
         missing = [f.name for f in fields(cls) if f.name not in values and f.default is f.default_factory is MISSING]
         if missing:
             names = ", ".join(f"POLYSHARE_{name.upper()}" for name in missing)
-            raise Misconfigured(f"missing settings: {names} (see polyshare/settings.py)")
-        return cls(**{f.name: _value(f.name, f.type, values[f.name]) for f in fields(cls) if f.name in values})
-
-
-def _value(name: str, kind: Any, value: Any) -> Any:
-    try:
-        if kind == "int":
-            return int(value)
-        if kind == "float":
-            return float(value)
-        if kind.startswith("Mapping"):
-            return json.loads(value) if isinstance(value, str) else dict(value)
-    except (TypeError, ValueError) as error:
-        raise Misconfigured(f"POLYSHARE_{name.upper()} is {value!r}, but must be of type {kind}") from error
-    return str(value)
+            raise Misconfigured(f"missing settings: {names} (see docs/reference/settings.md)")
+        try:
+            for name in (f.name for f in fields(cls) if f.type != "str" and isinstance(values.get(f.name), str)):
+                with suppress(ValueError):
+                    values[name] = json.loads(values[name])
+            return decoding.convert(values, cls)
+        except msgspec.ValidationError as error:
+            problem, _, name = str(error).rstrip("`").partition(" - at `$.")
+            raise Misconfigured(f"POLYSHARE_{name.upper()} is {values.get(name)!r}: {problem}") from error
 
 
 def function_url(template: str, function: str) -> str:
