@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from polyshare import api
@@ -19,6 +20,16 @@ _P = ParamSpec("_P")
 _T = TypeVar("_T")
 
 
+@contextmanager
+def _interruptible(profile: Profile) -> Iterator[Client]:
+    with Client(profile) as client:
+        try:
+            yield client
+        except asyncio.CancelledError:
+            client._connections.abort()
+            raise
+
+
 def _awaitable(
     method: Callable[Concatenate[Client, _P], _T],
 ) -> Callable[Concatenate[AsyncClient, _P], Coroutine[Any, Any, _T]]:
@@ -26,12 +37,8 @@ def _awaitable(
 
     @functools.wraps(method)
     async def call(self: AsyncClient, /, *arguments: _P.args, **options: _P.kwargs) -> _T:
-        with Client(self.profile) as client:
-            try:
-                return await asyncio.to_thread(method, client, *arguments, **options)
-            except asyncio.CancelledError:
-                client._connections.abort()
-                raise
+        with _interruptible(self.profile) as client:
+            return await asyncio.to_thread(method, client, *arguments, **options)
 
     return call
 
@@ -44,10 +51,14 @@ class AsyncClient:
 
     async def follow(self, ref: str, *, seconds: float | None = None) -> AsyncIterator[api.Status]:
         """Yield each new status until the asset is finished. Raises Unavailable after `seconds`."""
-        with Client(self.profile) as client:
+        with _interruptible(self.profile) as client:
             statuses = client.follow(ref, seconds=seconds)
             while (status := await asyncio.to_thread(next, statuses, None)) is not None:
                 yield status
+
+    async def records(self) -> Iterator[api.Recorded]:
+        """The contracts of all assets on the ledger. All pages are read first, so iterating doesn't block."""
+        return iter(await _awaitable(lambda client: [*client.records()])(self))
 
     add_dataset = _awaitable(Client.add_dataset)
     import_model = _awaitable(Client.import_model)
@@ -72,7 +83,6 @@ class AsyncClient:
     chain = _awaitable(Client.chain)
     list = _awaitable(Client.list)
     lineage = _awaitable(Client.lineage)
-    records = _awaitable(Client.records)
     by_content = _awaitable(Client.by_content)
     fetch = _awaitable(Client.fetch)
     files = _awaitable(Client.files)
