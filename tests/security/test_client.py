@@ -179,4 +179,4 @@ def leaves(value: Any) -> Iterator[tuple[Any, Any]]:
 
 def test_https_registry_cannot_redirect_to_http() -> None:
     with pytest.raises(Invalid, match="is not an https URL"):
-        Connections(https_only=True).exchange("http://127.0.0.1:9/x", lambda connection: None)
+        Connections(https_only=True).stream("GET", "http://127.0.0.1:9/x", {}).__enter__()

@@ -160,7 +160,8 @@ class Cluster(Embedded):
         spool, token = self._settings["runner_spool"], Path(self._settings["event_token_file"]).read_text()
         self._runner = self._start(machine, "polyshare.jobs.local", "--spool", spool, "--cache", str(CACHE))
         options = "--host", "127.0.0.1", "--port", str(self._port), "--log-level", "warning"
-        self._start(machine, "uvicorn", "--factory", "polyshare.stack.app:create", *options)
+        package = "polyshare.stack" if machine is self.old else "polyshare.stack.embedded"
+        self._start(machine, "uvicorn", "--factory", f"{package}.app:create", *options)
         wait_until(lambda: post_sweep(self._url, token), what="the functions don't answer")
         timer = Timer()
         timer.every(1, lambda: post_sweep(self._url, token))

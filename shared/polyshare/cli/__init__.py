@@ -117,6 +117,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command; returns its exit code."""
     arguments = list(sys.argv[1:] if arguments is None else arguments)
     as_json = "--json" in arguments
+    # httpx would import its own command line, with rich and pygments: a fifth of a short command's time.
+    sys.modules.setdefault("httpx._main", None)  # type: ignore[arg-type]
     if isinstance(sys.stdout, TextIOWrapper):  # on Windows, files and pipes get an old encoding
         sys.stdout.reconfigure(errors="backslashreplace")
     try:

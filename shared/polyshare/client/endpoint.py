@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import http.client
 import json
+import secrets
 import time
 import urllib.parse
 from collections.abc import Mapping
-from typing import Any, TypeVar, overload
+from typing import NamedTuple, TypeVar
 
+import httpx
 import msgspec
 
 from polyshare import errors
@@ -17,18 +18,24 @@ from polyshare.client.profile import Profile
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.settings import function_url
-from polyshare.telemetry.tracing import Trace, child_of
-from polyshare.transport.connections import Connections, Reply
+from polyshare.transport.connections import LOCAL, Connections, body_of
 
 _T = TypeVar("_T")
 _BRIEF = 2.0  # seconds to wait for an unreachable server
+_KINDS = {one.slug: one for one in vars(errors).values() if isinstance(one, type) and issubclass(one, PolyshareError)}
+
+
+class Reply(NamedTuple):
+    status: int
+    headers: Mapping[str, str]
+    body: bytes
 
 
 class Endpoint:
     """The functions of one registry, with one caller's credentials."""
 
     def __init__(
-        self, profile: Profile, connections: Connections, trace: Trace | None = None, session: Session | None = None
+        self, profile: Profile, connections: Connections, trace: str = "", session: Session | None = None
     ) -> None:
         self.profile = profile
         self.connections = connections
@@ -37,9 +44,8 @@ class Endpoint:
 
     def traced(self) -> Endpoint:
         """A copy whose calls all belong to one new trace."""
-        return Endpoint(self.profile, self.connections, child_of(None), self._session)
+        return Endpoint(self.profile, self.connections, secrets.token_hex(16), self._session)
 
-    @overload
     def call(
         self,
         method: str,
@@ -51,39 +57,14 @@ class Endpoint:
         query: Mapping[str, object] | None = None,
         key: str | None = None,
         patience: float = _BRIEF,
-    ) -> _T: ...
-    @overload
-    def call(
-        self,
-        method: str,
-        function: str,
-        path: str,
-        kind: None,
-        body: object = None,
-        *,
-        query: Mapping[str, object] | None = None,
-        key: str | None = None,
-        patience: float = _BRIEF,
-    ) -> None: ...
-    def call(
-        self,
-        method: str,
-        function: str,
-        path: str,
-        kind: type[Any] | None,
-        body: object = None,
-        *,
-        query: Mapping[str, object] | None = None,
-        key: str | None = None,
-        patience: float = _BRIEF,
-    ) -> Any:
+    ) -> _T:
         """Call a function and decode the answer as `kind`; `key` is the Idempotency-Key.
 
         All calls are idempotent. Failed ones are retried for `patience` seconds, or for up to a minute if the server
         sends Retry-After. Raises the function's error, or Unavailable.
         """
         reply = self.reply(method, function, path, body, query=query, key=key, patience=patience)
-        return None if kind is None else read(reply, kind)
+        return read(reply, kind)
 
     def reply(
         self,
@@ -111,23 +92,19 @@ class Endpoint:
         if key:
             headers["idempotency-key"] = key
         if self._trace:
-            headers["traceparent"] = str(child_of(self._trace))
-
-        def send(connection: http.client.HTTPConnection) -> Reply:
-            connection.request(method, self.connections.target(url), data, headers)
-            return self.connections.reply(connection)
-
+            headers["traceparent"] = f"00-{self._trace}-{secrets.token_hex(8)}-01"
         end = time.monotonic() + patience
         last = time.monotonic() + max(60.0, patience)
         pause = 0.2
         while True:
             try:
-                reply = self.connections.exchange(url, send)
+                with self.connections.stream(method, url, headers, data) as response:
+                    reply = Reply(response.status_code, response.headers, body_of(response))
                 if reply.status < 300:
                     return reply
                 error = _problem(reply, url)
-            except (OSError, http.client.HTTPException) as failure:
-                error = _no_answer(self.profile, url, failure)
+            except (OSError, httpx.TransportError) as failure:
+                error = _no_answer(url, failure)
             if not isinstance(error, Unavailable):
                 raise error
             delay = error.fields.get("delay")  # from Retry-After
@@ -150,13 +127,13 @@ def segment(ref: str) -> str:
     return "/" + urllib.parse.quote(ref, safe="")
 
 
-def _no_answer(profile: Profile, url: str, failure: Exception) -> Unavailable:
+def _no_answer(url: str, failure: Exception) -> Unavailable:
     server = "{0.scheme}://{0.netloc}".format(urllib.parse.urlsplit(url))
-    if isinstance(failure, ConnectionRefusedError):
-        local = urllib.parse.urlsplit(url).hostname in ("127.0.0.1", "localhost", "::1")
+    if isinstance(failure, httpx.ConnectError) and "refused" in str(failure):
+        local = LOCAL.fullmatch(httpx.URL(url).host)
         hint = "start the stack with polyshare up" if local else "check its address with polyshare login --url …"
         return Unavailable(f"{server} refuses connections: {hint}")
-    return Unavailable(f"{server} does not answer: {failure or type(failure).__name__}")
+    return Unavailable(f"{server} does not answer: {str(failure) or type(failure).__name__}")
 
 
 def _problem(reply: Reply, url: str) -> PolyshareError:
@@ -174,12 +151,3 @@ def _problem(reply: Reply, url: str) -> PolyshareError:
         wait = reply.headers.get("retry-after", "")
         error.fields["delay"] = min(float(wait), 30.0) if wait.isdecimal() else 2.0
     return error
-
-
-def _kinds() -> dict[str, type[PolyshareError]]:
-    return {
-        kind.slug: kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, PolyshareError)
-    }
-
-
-_KINDS = _kinds()

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import random
 import socket
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
+
+import httpx
 
 from polyshare.errors import Unavailable
 from polyshare.stack.layout import Layout, read_json, write_json
@@ -77,3 +79,12 @@ def unused_port(taken: Collection[int], port: int = 0) -> int:
     while not port or port in taken or not is_free(port):
         port = random.randint(_LOW, _HIGH)  # noqa: S311 - no secret
     return port
+
+
+def answers(url: str, headers: Mapping[str, str] = {}, body: bytes | None = None, *, seconds: float = 5) -> bool:
+    """Whether a part of the stack accepts a GET, or a POST of `body`. It has no TLS, and no proxy is used."""
+    try:
+        with httpx.Client(timeout=seconds, trust_env=False, verify=False) as client:  # noqa: S501
+            return client.request("POST" if body else "GET", url, headers=headers, content=body).is_success
+    except httpx.TransportError:
+        return False

@@ -5,12 +5,11 @@ from __future__ import annotations
 import logging
 import threading
 import time
-import urllib.error
-import urllib.request
 import uuid
 from collections.abc import Callable
 
 from polyshare.events import SWEEP_DUE, Event
+from polyshare.stack.listening import answers
 
 _TIMEOUT = 120.0  # time limit of a sweep, in seconds
 _log = logging.getLogger(__name__)
@@ -45,9 +44,4 @@ def post_sweep(functions_url: str, token: str) -> bool:
     """Send the event that starts a sweep. Returns False if it was not accepted; the next call then does the work."""
     headers, body = Event(SWEEP_DUE, str(uuid.uuid4()), time=time.time()).structured()
     headers["authorization"] = f"Bearer {token}"
-    request = urllib.request.Request(functions_url.format(function="sweep"), body, headers, method="POST")  # noqa: S310
-    try:
-        with urllib.request.urlopen(request, timeout=_TIMEOUT) as answer:  # noqa: S310
-            return bool(200 <= answer.status < 300)
-    except (OSError, urllib.error.URLError):
-        return False
+    return answers(functions_url.format(function="sweep"), headers, body, seconds=_TIMEOUT)

@@ -1,115 +1,74 @@
-"""A pool of HTTP connections on the standard library.
-
-http.client needs a tenth of httpx's CPU time to import, which matters for a CLI. It also exposes the socket, so that
-the kernel can send files without copying them through Python.
-"""
+"""HTTP connections on httpx, which another thread can interrupt."""
 
 from __future__ import annotations
 
-import base64
-import contextlib
-import http.client
 import os
+import re
 import socket
 import ssl
 import threading
-import urllib.parse
 import urllib.request
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from email.message import Message
-from functools import cache
-from typing import TypeVar
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from typing import Any
+from weakref import WeakSet
+
+import httpx
 
 from polyshare.errors import Invalid, PolyshareError
 
-CONNECT_SECONDS = 10.0
-IDLE_SECONDS = 60.0  # read timeout; longer than the longest long poll
-FIRST_PAUSE = 0.25  # seconds before the first retry; each later pause is four times as long
+LOCAL = re.compile(r"(.+\.)?localhost|127(\.\d+){3}|::1")
+_CONNECT_SECONDS = 10.0
 _LARGEST_REPLY = 256 * 1024 * 1024  # bytes: an asset document of 100,000 files is some 30 MB
-
-
-@dataclass(frozen=True, slots=True)
-class Reply:
-    """An answer with its complete body."""
-
-    status: int
-    headers: Message
-    body: bytes
 
 
 class Aborted(PolyshareError):
     """Stopped because another transfer failed or the user interrupted."""
 
 
-_R = TypeVar("_R")
-
-
 class Connections:
-    """A thread-safe connection pool. HTTPS uses the proxy in HTTPS_PROXY and NO_PROXY."""
+    """A thread-safe pool. It follows HTTP_PROXY, HTTPS_PROXY and NO_PROXY, except for this machine.
+
+    It uses httpx's transports, because httpx.Client logs signed URLs.
+    """
 
     def __init__(
         self,
         *,
-        idle: float = IDLE_SECONDS,
-        pause: float = FIRST_PAUSE,
+        idle: float = 60.0,  # longer than the longest long poll
+        pause: float = 0.25,
         tls: Callable[[], ssl.SSLContext] = ssl.create_default_context,
         https_only: bool = False,
     ) -> None:
         """`idle` is the read timeout and `pause` the time before the first retry, in seconds. `tls` creates the TLS
         context. `https_only` rejects http URLs, also those from a server."""
-        self.idle, self.first_pause = idle, pause
-        self._tls = cache(tls)
+        self.first_pause, self._tls = pause, tls
+        self._timeout = httpx.Timeout(idle, connect=_CONNECT_SECONDS).as_dict()
         self._schemes = ("https",) if https_only else ("http", "https")
         self._begin()
 
     def _begin(self) -> None:
-        self._lock = threading.Lock()
-        self._free: dict[str, list[http.client.HTTPConnection]] = {}  # by server, last used last
-        self._in_use: set[http.client.HTTPConnection] = set()
-        self._aborted = threading.Event()
-        self._process = os.getpid()
+        self._lock, self._aborted, self._process = threading.Lock(), threading.Event(), os.getpid()
+        self._pools: dict[tuple[str, str], httpx.HTTPTransport] = {}
+        self._sockets: WeakSet[socket.socket] = WeakSet()
 
-    def exchange(self, url: str, action: Callable[[http.client.HTTPConnection], _R]) -> _R:
-        """Run one request and its answer on a connection that no other thread uses.
-
-        If the server closed a reused connection, it is reopened once.
-        """
-        if self._process != os.getpid():  # a fork, which would answer the other process's requests
+    @contextmanager
+    def stream(
+        self, method: str, url: str, headers: Mapping[str, str], body: bytes | Iterable[bytes] | None = None
+    ) -> Iterator[httpx.Response]:
+        """An answer whose body is not read yet. Raises Invalid, Aborted or httpx.TransportError."""
+        if self._process != os.getpid():  # a fork, which would read the other process's answers
             self._begin()
-        if self._aborted.is_set():
-            raise Aborted("stopped before it finished")
-        server = url.partition("://")[0] + "://" + url.partition("://")[2].partition("/")[0]
-        connection = self._acquire(server, url)
+        self.pause(0)
+        extensions = {"timeout": self._timeout, "trace": self._opened}
         try:
-            kept = self._connect(connection)
-            try:
-                return action(connection)
-            except (http.client.RemoteDisconnected, BrokenPipeError, ConnectionResetError):
-                connection.close()
-                if not kept:
-                    raise
-                self._connect(connection)
-                return action(connection)
-        except BaseException:
-            connection.close()  # it may contain half an answer
-            raise
-        finally:
-            self._release(server, connection)
-
-    def reply(self, connection: http.client.HTTPConnection) -> Reply:
-        """Read the answer. Raises HTTPException if it is too large."""
-        response = connection.getresponse()
-        body = response.read(_LARGEST_REPLY + 1)
-        if len(body) > _LARGEST_REPLY:
-            raise http.client.HTTPException(f"the answer is larger than {_LARGEST_REPLY} bytes")
-        return Reply(response.status, response.headers, body)
-
-    @staticmethod
-    def target(url: str) -> str:
-        """Path and query of a URL, for the request line."""
-        parts = urllib.parse.urlsplit(url)
-        return (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+            request = httpx.Request(method, url, headers=headers, content=body, extensions=extensions)
+            if request.url.scheme not in self._schemes or not request.url.host or (request.url.port or 0) > 65_535:
+                raise ValueError("another scheme, or no host")
+        except (httpx.InvalidURL, ValueError) as error:
+            raise Invalid(f"{url[:200]!r} is not an {' or '.join(self._schemes)} URL") from error
+        with closing(self._pool(request.url).handle_request(request)) as response:
+            yield response
 
     def pause(self, seconds: float) -> None:
         """Sleep. Raises Aborted on `abort`."""
@@ -120,61 +79,48 @@ class Connections:
         """Interrupt all requests in other threads: they raise an error."""
         self._aborted.set()
         with self._lock:
-            for connection in self._in_use:
-                if connection.sock is not None:
-                    with contextlib.suppress(OSError):
-                        connection.sock.shutdown(socket.SHUT_RDWR)
+            for one in self._sockets:
+                with suppress(OSError):
+                    socket.socket.shutdown(one, socket.SHUT_RDWR)
 
     def resume(self) -> None:
         """Allow new requests after `abort`."""
         self._aborted.clear()
 
     def close(self) -> None:
-        """Close all connections."""
         with self._lock:
-            for connection in (*self._in_use, *(kept for some in self._free.values() for kept in some)):
-                connection.close()
-            self._free.clear()
+            for pool in self._pools.values():
+                pool.close()
 
-    def _acquire(self, server: str, url: str) -> http.client.HTTPConnection:
+    def _opened(self, event: str, details: Mapping[str, Any]) -> None:
+        if event.endswith(("connect_tcp.complete", "start_tls.complete")):
+            with self._lock:
+                self._sockets.add(details["return_value"].get_extra_info("socket"))
+            self.pause(0)
+
+    def _pool(self, url: httpx.URL) -> httpx.HTTPTransport:
         with self._lock:
-            free = self._free.get(server)
-            connection = free.pop() if free else _open(url, self._schemes, self._tls)
-            self._in_use.add(connection)
-            return connection
-
-    def _release(self, server: str, connection: http.client.HTTPConnection) -> None:
-        with self._lock:
-            self._in_use.discard(connection)
-            if connection.sock is not None:
-                self._free.setdefault(server, []).append(connection)
-
-    def _connect(self, connection: http.client.HTTPConnection) -> bool:
-        """Connect if necessary. Returns whether the connection was already open."""
-        connected = connection.sock is not None
-        if not connected:
-            connection.timeout = CONNECT_SECONDS
-            connection.connect()
-            connection.sock.settimeout(self.idle)
-        return connected
+            if (url.scheme, url.host) not in self._pools:
+                tls = self._tls() if url.scheme == "https" else False  # loading certificates takes time
+                self._pools[url.scheme, url.host] = httpx.HTTPTransport(tls, proxy=_proxy(url))
+            return self._pools[url.scheme, url.host]
 
 
-def _open(url: str, schemes: Sequence[str], tls: Callable[[], ssl.SSLContext]) -> http.client.HTTPConnection:
-    try:
-        parts = urllib.parse.urlsplit(url)
-        host, port = parts.hostname, parts.port
-        if parts.scheme not in schemes or not host:
-            raise ValueError("another scheme, or no host")
-    except ValueError as error:
-        raise Invalid(f"{url[:200]!r} is not an {' or '.join(schemes)} URL") from error
-    if parts.scheme == "http":
-        return http.client.HTTPConnection(host, port)
-    proxy = urllib.request.getproxies().get("https")
-    if proxy and not urllib.request.proxy_bypass(host):
-        through = urllib.parse.urlsplit(proxy if "://" in proxy else f"http://{proxy}")
-        connection = http.client.HTTPSConnection(through.hostname or "", through.port, context=tls())
-        user = through.netloc.rpartition("@")[0]
-        login = base64.b64encode(urllib.parse.unquote_to_bytes(user)).decode()
-        connection.set_tunnel(host, port, {"Proxy-Authorization": f"Basic {login}"} if user else None)
-        return connection
-    return http.client.HTTPSConnection(host, port, context=tls())
+def body_of(response: httpx.Response, limit: int = _LARGEST_REPLY) -> bytes:
+    """The bytes of an answer, without decompression. Raises httpx.TransportError, also if there are too many."""
+    body = bytearray()
+    for chunk in response.iter_raw():
+        body += chunk
+        if len(body) > limit:
+            raise httpx.ProtocolError(f"the answer is larger than {limit} bytes")
+    return bytes(body)
+
+
+def _proxy(url: httpx.URL) -> httpx.URL | None:
+    proxy = urllib.request.getproxies().get(url.scheme)
+    if not proxy or LOCAL.fullmatch(url.host) or urllib.request.proxy_bypass(url.netloc.decode()):
+        return None
+    with suppress(httpx.InvalidURL):
+        if (found := httpx.URL(proxy if "://" in proxy else f"http://{proxy}")).scheme in ("http", "https"):
+            return found
+    raise Invalid(f"{url.scheme.upper()}_PROXY is not an http or https URL: correct it, or add {url.host} to NO_PROXY")

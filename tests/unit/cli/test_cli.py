@@ -173,7 +173,7 @@ def test_metadata_values_are_parsed_as_json_if_valid() -> None:
 def test_cli_startup_avoids_heavy_imports(command: list[str]) -> None:
     program = (
         f"import sys; from polyshare.cli import main; main({command})\n"
-        "heavy = {'rich', 'httpx', 'urllib3', 'boto3', 'web3', 'sqlalchemy', 'numpy', 'starlette', 'Crypto'}\n"
+        "heavy = {'rich', 'opentelemetry', 'urllib3', 'boto3', 'web3', 'sqlalchemy', 'numpy', 'starlette', 'Crypto'}\n"
         "print(sorted(heavy & set(sys.modules)))"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=60, check=True)

@@ -9,8 +9,6 @@ import shutil
 import subprocess
 import sys
 import time
-import urllib.error
-import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -291,7 +289,7 @@ class Stack:
         return Service(
             "functions",
             lambda spawn: spawn(command, _environ(POLYSHARE_SETTINGS=str(self.layout.settings))),
-            ready=lambda: _answers(health),
+            ready=lambda: listening.answers(health),
             folder=self.layout.data,
             stop_seconds=15,
         )
@@ -366,11 +364,3 @@ def _environ(**more: str) -> dict[str, str]:
     """This process's environment without AWS credentials and polyshare settings."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "POLYSHARE_"))}
     return {**kept, **more}
-
-
-def _answers(url: str) -> bool:
-    try:
-        with urllib.request.urlopen(url, timeout=5) as answer:  # noqa: S310 - http on this machine
-            return bool(answer.status == 200)
-    except (OSError, urllib.error.URLError):
-        return False

@@ -14,8 +14,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import urllib.error
-import urllib.request
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -24,7 +22,7 @@ from polyshare.errors import Misconfigured
 from polyshare.private_files import sync, write_private
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
-from polyshare.stack.listening import HOST
+from polyshare.stack.listening import HOST, answers
 from polyshare.stack.processes import Service, Spawn
 from polyshare.stack.seaweedfs.webhook import PATH
 
@@ -62,7 +60,7 @@ def configured_service(layout: Layout, ports: Mapping[str, int]) -> Service:
     return Service(
         "store",
         start,
-        ready=lambda: _healthy(ports["weed_s3"]),
+        ready=lambda: answers(f"{endpoint(ports)}/healthz"),
         folder=layout.store / "conf",
         stop_seconds=20,
         look=look,
@@ -219,11 +217,3 @@ def _notification(keyring: Keyring, functions_url: str) -> str:
         'event_types = ["create", "update"]\n'
         f'path_prefixes = ["/buckets/{BUCKETS["inbox"]}/"]\n'
     )
-
-
-def _healthy(port: int) -> bool:
-    try:
-        with urllib.request.urlopen(f"http://{HOST}:{port}/healthz", timeout=3) as answer:
-            return bool(answer.status == 200)
-    except (OSError, urllib.error.URLError):
-        return False

@@ -12,7 +12,6 @@ import pytest
 from polyshare import errors
 from polyshare.client import Client
 from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.telemetry import tracing
 from polyshare.transport.connections import Aborted
 from polyshare.transport.folder import check_unchanged, hash_sources, scan, split
 from polyshare.transport.progress import Silent
@@ -87,7 +86,7 @@ def test_all_calls_of_a_registration_share_one_trace(registry: Any, client: Clie
     client.add_dataset(folder)
     first = list(registry.traces)
     client.add_dataset(folder)
-    traces = [{tracing.parse(text).trace_id for text in headers} for headers in (first, registry.traces[len(first) :])]
+    traces = [{text.split("-")[1] for text in headers} for headers in (first, registry.traces[len(first) :])]
     assert len(first) > 2
     assert [len(ids) for ids in traces] == [1, 1]
     assert traces[0] != traces[1]

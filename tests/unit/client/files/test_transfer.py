@@ -11,12 +11,13 @@ import time
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes, part_range
 from polyshare.errors import Invalid, Mismatch, Unavailable
 from polyshare.transport.connections import Connections
-from polyshare.transport.transfer import ATTEMPTS, Expired, download, put_part
+from polyshare.transport.transfer import ATTEMPTS, Expired, expected_parts, get_part, put_part
 
 DATA = bytes(range(256)) * 4096  # 1 MiB
 
@@ -24,6 +25,12 @@ DATA = bytes(range(256)) * 4096  # 1 MiB
 @pytest.fixture
 def connections() -> Connections:
     return Connections(idle=1.0, pause=0.01)
+
+
+def download(url, file, digest, parts=(), *, connections, on_bytes=lambda n: None):
+    with file.open("wb", buffering=0) as target:
+        for number, sha256 in enumerate(expected_parts(digest, parts), 1):
+            get_part(connections, url, {}, target, digest.size, number, sha256, "file", on_bytes)
 
 
 def checksum(data: bytes) -> dict[str, str]:
@@ -118,13 +125,12 @@ def test_download_is_verified_and_survives_truncation(
 
 
 @pytest.mark.parametrize("wrong", [DATA[:-1] + b"!", DATA + b"more", DATA[:-1], b""])
-def test_downloads_with_wrong_content_are_deleted(
+def test_downloads_with_wrong_content_are_refused(
     store: Any, connections: Connections, tmp_path: Path, wrong: bytes
 ) -> None:
     store.objects["/x"] = wrong
     with pytest.raises((Mismatch, Unavailable)):
         download(store.url + "/x", tmp_path / "got", digest_bytes(DATA), connections=connections)
-    assert not (tmp_path / "got").exists()
 
 
 def test_wrong_part_digests_are_refused_before_any_request(
@@ -164,7 +170,15 @@ def test_server_that_resets_tls_connections_is_unavailable(connections: Connecti
 @pytest.mark.parametrize("url", ["http://host:abc/", "http://host:99999/", "http://[::1/", "ftp://host/", "http:///x"])
 def test_malformed_urls_are_refused(connections: Connections, url: str) -> None:
     with pytest.raises(Invalid, match="is not an http or https URL"):
-        connections.exchange(url, connections.reply)
+        connections.stream("GET", url, {}).__enter__()
+
+
+def test_http_proxy_is_used_except_for_this_machine(store, connections, file, monkeypatch):
+    monkeypatch.setenv("http_proxy", store.url)
+    monkeypatch.setenv("no_proxy", "")
+    for url in ("http://store.invalid/far", store.url + "/near"):
+        put_part(connections, url, checksum(DATA), file, len(DATA), 1)
+    assert store.objects.keys() == {"http://store.invalid/far", "/near"}
 
 
 def test_password_of_a_proxy_is_sent(connections: Connections, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -181,7 +195,7 @@ def test_password_of_a_proxy_is_sent(connections: Connections, monkeypatch: pyte
 
         thread = threading.Thread(target=answer)
         thread.start()
-        with pytest.raises(OSError, match="502"):
-            connections.exchange("https://store.example/", connections.reply)
+        with pytest.raises(httpx.ProxyError, match="502"):
+            connections.stream("GET", "https://store.example/", {}).__enter__()
         thread.join()
     assert base64.b64encode(b"me:p@ss") in asked[0]
