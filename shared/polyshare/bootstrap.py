@@ -51,9 +51,9 @@ def build(settings: Settings) -> Ports:
     """Raises Misconfigured."""
     from polyshare.catalogue import Catalogue
     from polyshare.catalogue.relay import Relay, gather
-    from polyshare.telemetry.opentelemetry import find
+    from polyshare.telemetry.opentelemetry import Telemetry
 
-    relay, telemetry = Relay(), find(os.environ)
+    relay, telemetry = Relay(), Telemetry(os.environ)
     store = cache(lambda: open_store(settings))
     catalogue = Catalogue(settings.database, pool=settings.database_pool)
 

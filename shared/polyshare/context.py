@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.ports import Bus, Clock, Inbox, Ledger, Random, Store, SystemClock, SystemRandom
 from polyshare.settings import Settings
-from polyshare.telemetry.port import Silent, Telemetry
+from polyshare.telemetry.opentelemetry import Telemetry
 
 if TYPE_CHECKING:
     from polyshare.api import InboxCredentials
@@ -38,7 +38,7 @@ class Ports:
     holder: str = field(default_factory=lambda: f"{os.getpid()}-{uuid.uuid4().hex[:8]}")
     wake: Callable[[], None] = lambda: None  # wakes the relay after a commit
     gather: Callable[[float, int], None] = lambda began, count: None  # wait to fill the next batch
-    telemetry: Telemetry = field(default_factory=Silent)
+    telemetry: Telemetry = field(default_factory=Telemetry)
     ending: Callable[[], bool] = lambda: False  # whether this process is shutting down: start no long work
     close: Callable[[], None] = lambda: None  # flush and close, after the last operation
     job_store: Callable[[], Store] | None = None  # signs URLs for jobs, if these reach the store at another address

@@ -1,16 +1,4 @@
-"""The ports of operations. Each has a real adapter and a fake with the same behaviour.
-
-| port | fake | real |
-| --- | --- | --- |
-| Store | store.MemoryStore | store.S3Store |
-| Inbox | store.inbox.StoreInbox on a MemoryStore | store.inbox.StoreInbox on an S3Store, store.inbox.CloudInbox |
-| Ledger | ledger.fake.FakeLedger | ledger.chain.ChainLedger |
-| Runner | jobs.fake.FakeRunner | jobs.local.LocalRunner, jobs.argo.ArgoRunner |
-| Bus | events.MemoryBus | events.HttpBus, events.BrokerBus |
-| Catalogue | catalogue.Catalogue on SQLite in memory | on a file, or PostgreSQL |
-| Clock, Random | tests.simulation | SystemClock, SystemRandom |
-| Telemetry | telemetry.port.Silent | telemetry.opentelemetry.OpenTelemetry |
-"""
+"""The ports of operations. `bootstrap` builds their adapters; tests/fakes has fakes with the same behaviour."""
 
 from __future__ import annotations
 

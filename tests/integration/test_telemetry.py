@@ -14,8 +14,8 @@ import pytest
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from polyshare.telemetry.opentelemetry import METRICS, OpenTelemetry, find
-from polyshare.telemetry.port import Silent
+from polyshare.telemetry import tracing
+from polyshare.telemetry.opentelemetry import METRICS, Telemetry
 from tests.support.http_world import HttpWorld
 from tests.support.served import Platform
 from tests.support.world import IMAGE
@@ -95,8 +95,7 @@ def test_anchor_jobs_and_sweep_export_metrics(
     tmp_path: Path, receiver: Receiver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url)
-    telemetry = find({"OTEL_EXPORTER_OTLP_ENDPOINT": receiver.url})
-    assert isinstance(telemetry, OpenTelemetry)
+    telemetry = Telemetry({"OTEL_EXPORTER_OTLP_ENDPOINT": receiver.url})
     http = HttpWorld(tmp_path)
     http.use(telemetry=telemetry)
     dataset = http.world.dataset()
@@ -129,19 +128,19 @@ def test_anchor_jobs_and_sweep_export_metrics(
     ],
 )
 def test_telemetry_is_off_by_default(environ: dict[str, str]) -> None:
-    assert isinstance(find(environ), Silent)
+    before = set(threading.enumerate())
+    assert not Telemetry(environ).instruments
+    assert set(threading.enumerate()) <= before  # each exporter has one
 
 
 def test_configured_sampler_applies_to_the_whole_trace(receiver: Receiver, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", f"{receiver.url}/v1/traces")
     monkeypatch.setenv("OTEL_TRACES_SAMPLER", "parentbased_always_off")
-    telemetry = find({"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": receiver.url})
-    root = telemetry.begin(None)
-    assert not root.sampled
-    assert str(root).endswith("-00")
-    for parent in (None, root):
-        trace = telemetry.begin(parent)
-        telemetry.span("x", trace, parent, 1.0, 2.0)
+    telemetry = Telemetry({"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": receiver.url})
+    with telemetry.tracer.start_as_current_span("root"):
+        root = tracing.traceparent()
+    assert int(root[-2:], 16) % 2 == 0
+    telemetry.tracer.start_span("child", tracing.below(root)).end()
     telemetry.close()
     assert receiver.spans == []
 

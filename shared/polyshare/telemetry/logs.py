@@ -16,7 +16,7 @@ from contextvars import ContextVar
 from datetime import UTC, datetime
 from types import MappingProxyType
 
-from polyshare.telemetry import tracing
+from opentelemetry.trace import get_current_span
 
 _SECRETS = re.compile(
     r"(?P<before>\b(?:bearer|basic)\s+|[?&]x-amz-(?:signature|credential|security-token)=|\b(?:password|token|secret)=|"
@@ -68,7 +68,7 @@ class Json(logging.Formatter):
     """One JSON object per line, with the fields of `extra={"fields": {…}}`."""
 
     def format(self, record: logging.LogRecord) -> str:
-        trace = tracing.current()
+        trace = get_current_span().get_span_context()
         line: dict[str, object] = {
             "time": datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds"),
             "severity": record.levelname,
@@ -76,8 +76,8 @@ class Json(logging.Formatter):
             **_about.get(),
             **getattr(record, "fields", {}),
         }
-        if trace is not None:
-            line |= {"trace_id": trace.trace_id, "span_id": trace.span_id}
+        if trace.is_valid:
+            line |= {"trace_id": f"{trace.trace_id:032x}", "span_id": f"{trace.span_id:016x}"}
         if record.name != "polyshare":
             line["logger"] = record.name
         if record.exc_info:

@@ -1,7 +1,6 @@
 """Export traces and metrics over OTLP/HTTP if the standard OTEL_* variables set a collector.
 
-Without a collector, OpenTelemetry is not imported. Finished spans are exported with the ids of
-`polyshare.telemetry.tracing`, which are also in events, jobs and log lines.
+Without a collector, spans only give their ids to events, jobs and log lines.
 """
 
 from __future__ import annotations
@@ -9,13 +8,9 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
 
-from polyshare.telemetry.port import Silent, Telemetry
-from polyshare.telemetry.tracing import Trace, child_of
-
-if TYPE_CHECKING:
-    from opentelemetry.sdk.resources import Resource
+from opentelemetry.sdk.resources import Resource
+from opentelemetry.sdk.trace import TracerProvider
 
 _SECONDS = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 120.0)
 _ENTRIES = (1, 2, 5, 10, 20, 50, 100, 200, 500)
@@ -33,75 +28,26 @@ _CLOSE_SECONDS = 5.0
 _log = logging.getLogger("polyshare")
 
 
-def find(environ: Mapping[str, str]) -> Telemetry:
-    """Build the telemetry that the standard variables configure."""
-    if environ.get("OTEL_SDK_DISABLED", "").lower() == "true":
-        return Silent()
-    enabled = {
-        signal: any(environ.get(f"OTEL_EXPORTER_OTLP_{part}ENDPOINT") for part in ("", f"{signal}_"))
-        and environ.get(f"OTEL_{signal}_EXPORTER", "otlp") == "otlp"
-        for signal in ("TRACES", "METRICS")
-    }
-    if not any(enabled.values()):
-        return Silent()
-    protocols = {environ.get(f"OTEL_EXPORTER_OTLP_{p}PROTOCOL", "http/protobuf") for p in ("", "TRACES_", "METRICS_")}
-    if protocols != {"http/protobuf"}:
-        _log.warning("no telemetry is exported: set OTEL_EXPORTER_OTLP_PROTOCOL to http/protobuf")
-        return Silent()
-    try:
-        return OpenTelemetry(environ, traces=enabled["TRACES"], metrics=enabled["METRICS"])
-    except ImportError as error:
-        _log.warning("no telemetry is exported: %s is not installed: pip install polyshare[telemetry]", error.name)
-        return Silent()
+class Telemetry:
+    """The spans and metrics of a process."""
 
-
-class OpenTelemetry:
-    """The telemetry port on OpenTelemetry's SDK."""
-
-    def __init__(self, environ: Mapping[str, str], *, traces: bool, metrics: bool) -> None:
-        resource = _resource(environ)
-        self._closing: list[Callable[[], object]] = []
-        self._spans = self._traces(resource) if traces else None
-        self._meter = self._metrics(resource) if metrics else None
-        self._instruments: dict[str, Any] = {}
-        self._lock = threading.Lock()
-
-    def begin(self, parent: Trace | None) -> Trace:
-        trace = child_of(parent)
-        if parent is not None or self._spans is None:
-            return trace
-        return Trace(trace.trace_id, trace.span_id, self._spans.samples(trace))
-
-    def span(
-        self,
-        name: str,
-        trace: Trace,
-        parent: Trace | None,
-        began: float,
-        ended: float,
-        *,
-        kind: str = "internal",
-        failed: bool = False,
-        **attributes: str | float,
-    ) -> None:
-        if self._spans is not None and trace.sampled:
-            self._spans.export(name, trace, parent, began, ended, kind, failed, attributes)
+    def __init__(self, environ: Mapping[str, str] = {}) -> None:
+        self._spans = TracerProvider(resource=_resource(environ), shutdown_on_exit=False)
+        self.tracer = self._spans.get_tracer("polyshare")
+        self.instruments: dict[str, Callable[[float, Mapping[str, str | float]], None]] = {}  # if metrics are exported
+        self._closing: list[Callable[[], object]] = [self._spans.shutdown]
+        try:
+            if _is_exported(environ, "TRACES"):
+                self._export_spans()
+            if _is_exported(environ, "METRICS"):
+                self._export_metrics()
+        except ImportError as error:
+            _log.warning("no telemetry is exported: %s is not installed: pip install polyshare[telemetry]", error.name)
 
     def measure(self, name: str, value: float, **attributes: str | float) -> None:
-        if self._meter is None:
-            return
-        unit, description, bounds = METRICS[name]
-        with self._lock:
-            if name not in self._instruments:
-                self._instruments[name] = (
-                    self._meter.create_gauge(name, unit, description)
-                    if bounds is None
-                    else self._meter.create_histogram(
-                        name, unit, description, explicit_bucket_boundaries_advisory=bounds
-                    )
-                )
-        instrument, named = self._instruments[name], {k.replace("__", "."): v for k, v in attributes.items()}
-        instrument.set(value, named) if bounds is None else instrument.record(value, named)
+        """Record a value of one of `METRICS`."""
+        if self.instruments:
+            self.instruments[name](value, attributes)
 
     def close(self) -> None:
         """Flush for a few seconds at most, so that an unreachable collector does not delay the exit."""
@@ -114,27 +60,43 @@ class OpenTelemetry:
         closing.start()
         closing.join(_CLOSE_SECONDS)
 
-    def _traces(self, resource: Resource) -> Any:
-        from polyshare.telemetry.spans import Spans
+    def _export_spans(self) -> None:
+        from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
+        from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
-        spans = Spans(resource)
-        self._closing.append(spans.close)
-        return spans
+        self._spans.add_span_processor(BatchSpanProcessor(OTLPSpanExporter()))
 
-    def _metrics(self, resource: Resource) -> Any:
+    def _export_metrics(self) -> None:
         from opentelemetry.exporter.otlp.proto.http.metric_exporter import OTLPMetricExporter
         from opentelemetry.sdk.metrics import MeterProvider
         from opentelemetry.sdk.metrics.export import PeriodicExportingMetricReader
 
-        provider = MeterProvider([PeriodicExportingMetricReader(OTLPMetricExporter())], resource)
+        provider = MeterProvider([PeriodicExportingMetricReader(OTLPMetricExporter())], self._spans.resource)
         self._closing.append(provider.shutdown)
-        return provider.get_meter("polyshare")
+        meter = provider.get_meter("polyshare")
+        for name, (unit, description, bounds) in METRICS.items():
+            self.instruments[name] = (
+                meter.create_gauge(name, unit, description).set
+                if bounds is None
+                else meter.create_histogram(name, unit, description, explicit_bucket_boundaries_advisory=bounds).record
+            )
+
+
+def _is_exported(environ: Mapping[str, str], signal: str) -> bool:
+    def setting(name: str) -> str | None:
+        return environ.get(f"OTEL_EXPORTER_OTLP_{signal}_{name}") or environ.get(f"OTEL_EXPORTER_OTLP_{name}")
+
+    is_disabled = environ.get("OTEL_SDK_DISABLED", "").lower() == "true"
+    if is_disabled or not setting("ENDPOINT") or environ.get(f"OTEL_{signal}_EXPORTER", "otlp") != "otlp":
+        return False
+    if setting("PROTOCOL") not in (None, "http/protobuf"):
+        _log.warning("no %s are exported: set OTEL_EXPORTER_OTLP_PROTOCOL to http/protobuf", signal.lower())
+        return False
+    return True
 
 
 def _resource(environ: Mapping[str, str]) -> Resource:
     """The service name is the function's, unless the variables set one."""
-    from opentelemetry.sdk.resources import Resource
-
     named = "service.name=" in environ.get("OTEL_RESOURCE_ATTRIBUTES", "") or "OTEL_SERVICE_NAME" in environ
     function = environ.get("FUNCTION_TARGET", "")
     attributes = {"faas.name": function} if function else {}

@@ -37,7 +37,7 @@ from polyshare.errors import (
 )
 from polyshare.private_files import read_secret
 from polyshare.telemetry import logs, tracing
-from polyshare.telemetry.port import Silent, Telemetry
+from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web import pages
 from polyshare.web.auth import bearer_of_basic
 from polyshare.web.form import body_file, form_file
@@ -219,7 +219,7 @@ class Function:
         event = await self._read_event(world, request, headers)
         assert self.on_event is not None
         log.set_event(event)
-        with tracing.within(log.trace):
+        with tracing.within(log.span):
             try:
                 await in_thread(lambda: self.on_event(world, event))  # type: ignore[misc]
             except PolyshareError as error:
@@ -273,7 +273,7 @@ def _telemetry_of(request: Request) -> Telemetry:
     try:
         return _ports_of(request).telemetry
     except PolyshareError:
-        return Silent()
+        return Telemetry()
 
 
 @cache

@@ -39,16 +39,15 @@ def http(tmp_path: Path) -> HttpWorld:
         f"00-{TRACE}-{'0' * 16}-01",
         f"00-{TRACE.upper()}-{SPAN}-01",
         f"00-{TRACE}-{SPAN}-01-more",
-        f"00-{TRACE}-{SPAN}-01\n",
     ],
 )
 def test_malformed_traceparent_is_ignored(header: str | None) -> None:
-    assert tracing.parse(header) is None
+    assert _continued(header) is None
 
 
 def test_traceparent_of_a_later_version_is_accepted() -> None:
-    assert tracing.parse(f"01-{TRACE}-{SPAN}-03-more") == tracing.Trace(TRACE, SPAN, sampled=True)
-    assert tracing.parse(f"00-{TRACE}-{SPAN}-00") == tracing.Trace(TRACE, SPAN, sampled=False)
+    assert _continued(f"01-{TRACE}-{SPAN}-01-more") == f"00-{TRACE}-{SPAN}-01"
+    assert _continued(f"00-{TRACE}-{SPAN}-00\n") == f"00-{TRACE}-{SPAN}-00"
 
 
 @pytest.mark.parametrize("binary", [False, True], ids=["structured", "binary"])
@@ -142,8 +141,12 @@ def deliver(http: HttpWorld) -> list[Event]:
 
 
 def _trace(text: str | None) -> str | None:
-    trace = tracing.parse(text)
-    return trace.trace_id if trace else None
+    return text and text.split("-")[1]
+
+
+def _continued(text):
+    with tracing.continue_trace(text):
+        return tracing.traceparent()
 
 
 def _attributes(event: Event) -> dict[str, Any]:

@@ -34,7 +34,6 @@ from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
 from polyshare.operations.registration import inbox as drops
 from polyshare.operations.registration.register import acknowledge
-from polyshare.telemetry.port import Silent
 
 _LOST_SECONDS = 5.0  # after which an unfinished step, which normally takes milliseconds, counts as lost
 _SILENT_SECONDS = 60.0  # without a report after which a job may be restarted
@@ -84,7 +83,7 @@ def sweep(ports: Ports) -> None:
 
 def _measure(ports: Ports) -> None:
     """Report queue lengths as metrics."""
-    if isinstance(ports.telemetry, Silent):
+    if not ports.telemetry.instruments:
         return
     with ports.catalogue.reading() as connection:
         waiting = connection.scalar(sa.select(sa.func.count()).select_from(tables.outbox))

@@ -23,7 +23,7 @@ from polyshare.context import Ports
 from polyshare.errors import Unavailable
 from polyshare.ledger.chain.gas import TRANSACTION, gas_of
 from polyshare.ports import Attestation, Entry, Receipt, Register, Result, Revocation, SignedTransaction
-from polyshare.telemetry.tracing import child_of, parse
+from polyshare.telemetry.tracing import below
 
 _LEASE, _LEASE_SECONDS = "anchor", 10.0
 _RENEW_SECONDS = 2.0  # between renewals of the lease while waiting for a receipt
@@ -196,10 +196,12 @@ class _Signer:
         telemetry.measure("polyshare.anchor.batch", len(batch))
         for write in batch:
             telemetry.measure("polyshare.anchor.latency", now - write.created, action=write.action)
-            parent = parse(write.traceparent)
-            if parent is not None:
-                attributes = {"polyshare__asset": write.asset, "polyshare__transaction": f"0x{transaction.hash.hex()}"}
-                telemetry.span(f"ledger {write.action}", child_of(parent), parent, write.created, now, **attributes)
+            if write.traceparent:
+                name, began = f"ledger {write.action}", int(write.created * 1e9)
+                span = telemetry.tracer.start_span(name, below(write.traceparent), start_time=began)
+                span.set_attribute("polyshare.asset", write.asset)
+                span.set_attribute("polyshare.transaction", f"0x{transaction.hash.hex()}")
+                span.end(int(now * 1e9))
         _log.info("anchored", extra={"fields": {"records": len(batch), "transaction": f"0x{transaction.hash.hex()}"}})
 
     def _handle_revert(self, transaction: sa.Row[Any]) -> int:
