@@ -13,6 +13,7 @@ from contextlib import closing, contextmanager, suppress
 from typing import Any
 from weakref import WeakSet
 
+import httpcore
 import httpx
 
 from polyshare.errors import Invalid, PolyshareError
@@ -45,6 +46,7 @@ class Connections:
         self.first_pause, self._tls = pause, tls
         self._timeout = httpx.Timeout(idle, connect=_CONNECT_SECONDS).as_dict()
         self._schemes = ("https",) if https_only else ("http", "https")
+        httpcore.HTTP11Connection.READ_NUM_BYTES = 1024 * 1024  # its 64 KiB double the CPU time of a download
         self._begin()
 
     def _begin(self) -> None:

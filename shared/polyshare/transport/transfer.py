@@ -24,7 +24,7 @@ from polyshare.transport.hashing import OnBytes
 
 ATTEMPTS = 5
 SLOWEST = 8 * 1024  # bytes a second
-_BLOCK = 256 * 1024  # bytes per read
+_BLOCK = 1024 * 1024  # bytes per read
 _LATER = frozenset({400, 408, 429, 500, 502, 503, 504})
 
 
