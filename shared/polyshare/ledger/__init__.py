@@ -1,1 +1,1 @@
-"""The ledger: encoding of records, clients for reading and writing the contracts, and the embedded chain."""
+"""The ledger. Here: what all its parts share, which is records, compiled contracts and JSON-RPC."""

@@ -1,1 +1,1 @@
-"""The embedded stack: all parts of polyshare on one machine, with one data folder and one supervisor."""
+"""Running a registry. Here: the data folder, its format and secrets, and the supervision of processes."""
