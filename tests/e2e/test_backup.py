@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 
 import pytest
 
-from tests.support.machine import Machine
+from tests.support.machine import Machine, s3, wait_until
 
 
 @pytest.mark.slow
@@ -42,6 +43,32 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         assert "create_token" in new.polyshare("audit").stdout
         new.polyshare("list", environ={"POLYSHARE_TOKEN": token})
         new.polyshare("dataset", "add", "small/small.csv", "--name", "small")
+    finally:
+        old.clean()
+        new.clean()
+
+
+@pytest.mark.slow
+def test_erasure_after_a_restore_keeps_inbox_files_that_were_never_registered(tmp_path):
+    old, new = Machine(tmp_path), Machine(tmp_path, tmp_path / "restored")
+    try:
+        old.up()
+        with old.client() as client:
+            key = client.inbox_credentials()
+            for name in ("a.csv", "dataset.json"):
+                s3(key).put_object(Bucket=key.bucket, Key=f"local/rows/{name}", Body=b"{}")
+            wait_until(lambda: client.list().assets)
+            asset = client.status("local/rows").id
+        time.sleep(1)
+        s3(key).put_object(Bucket=key.bucket, Key="local/rows/later.csv", Body=b"1")
+        old.polyshare("backup", "backup")
+        old.polyshare("down")
+        new.polyshare("restore", "backup")
+        new.up()
+        with new.client() as client:
+            client.erase(asset, confirm=asset)
+            left = s3(client.inbox_credentials()).list_objects_v2(Bucket=key.bucket, Prefix="local/")["Contents"]
+        assert [one["Key"] for one in left if one["Key"].endswith(".csv")] == ["local/rows/later.csv"]
     finally:
         old.clean()
         new.clean()

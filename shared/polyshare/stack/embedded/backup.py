@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from hashlib import sha256
 from pathlib import Path
+from time import sleep
 
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Conflict, Invalid, NotFound
@@ -80,12 +81,24 @@ def restore(folder: Path, layout: Layout, *, say: Say) -> dict[str, int]:
     shutil.rmtree(draft.data, ignore_errors=True)
     shutil.copytree(kept.data, draft.data)
     with _store(draft, say) as store:
+        inbox = folder / "objects" / Bucket.INBOX
+        waiting = {
+            path
+            for marker in inbox.glob(f"*/*/{MARKER}")
+            for path in marker.parent.rglob("*")
+            if path.stat().st_mtime > marker.stat().st_mtime
+        }
         for bucket in Bucket:
             say(f"restoring the objects of {bucket}")
-            _put_all(store, bucket, folder / "objects" / bucket)
+            _put_all(store, bucket, folder / "objects" / bucket, lambda path: path not in waiting)
         found = list(drops(StoreInbox(store)))
+        if waiting:  # they are no part of the dataset, so they stay newer than its marker
+            sleep(1)
+            _put_all(store, Bucket.INBOX, inbox, waiting.__contains__)
     counts = rebuild_database(draft, say=say)
-    _recognise(draft.database, found, folder / "objects" / Bucket.INBOX)
+    for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
+        path.unlink()
+    _recognise(draft.database, found, inbox)
     for path in draft.data.iterdir():
         path.rename(layout.data / path.name)
     draft.data.rmdir()
@@ -169,7 +182,7 @@ def _mirror(store: Store, bucket: Bucket, folder: Path, say: Say) -> tuple[int, 
     return len(sizes), sum(sizes)
 
 
-def _put_all(store: Store, bucket: Bucket, folder: Path) -> None:
+def _put_all(store: Store, bucket: Bucket, folder: Path, wanted: Callable[[Path], bool] = bool) -> None:
     def put(path: Path) -> None:
         key, size = path.relative_to(folder).as_posix(), path.stat().st_size
         if part_count(size) == 1:
@@ -184,7 +197,7 @@ def _put_all(store: Store, bucket: Bucket, folder: Path) -> None:
         store.complete_multipart(bucket, key, upload, digests)
 
     # Files directly in the folder are drafts that _mirror left: all keys have a prefix.
-    paths = [path for path in folder.glob("*/**/*") if path.is_file()]
+    paths = [path for path in folder.glob("*/**/*") if path.is_file() and wanted(path)]
     with ThreadPoolExecutor(_THREADS) as threads:
         for last in (False, True):  # a dataset in the inbox is complete when it has its marker
             list(threads.map(put, (path for path in paths if (path.name == MARKER) is last)))
