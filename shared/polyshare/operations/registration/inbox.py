@@ -22,6 +22,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.api import Request, decode
 from polyshare.catalogue import outbox
+from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.jobs import Inbox as JobInbox
 from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock
@@ -44,6 +45,12 @@ MARKER = "dataset.json"
 STATUS = "polyshare.status.json"
 _MOST_LARGE = 100_000  # files of more than 1 MiB, which are not in packs: the job's result lists them
 _LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of polyshare.status.json
+_ERASED = (
+    sa.select(assets.c.id)
+    .join(inbox_drops, inbox_drops.c.asset == assets.c.id)
+    .where(inbox_drops.c.prefix == sa.bindparam("prefix"), inbox_drops.c.listing == sa.bindparam("listing"))
+    .where(assets.c.erased.is_not(None), assets.c.record.is_not(None))
+)
 
 
 class Drop(Request):
@@ -143,10 +150,11 @@ def copy_of(ports: Ports, asset: str) -> list[str]:
         alive = assets.c.erased.is_(None), assets.c.state != State.FAILED
         if not mine or connection.scalar(_later_drops(asset).where(*alive)):
             return []
+        erased = get_asset(connection, asset).erased or 0.0
     folder, until = mine[0].prefix, max(float(drop.etag.rpartition("@")[2]) for drop in mine)
     for marker, objects in _folders(ports.inbox(), folder):
-        if marker and objects.identity(marker)["listing"] in (drop.listing for drop in mine):  # uploaded once more
-            until = max(until, marker.modified)
+        if marker and marker.modified <= erased and objects.identity(marker)["listing"] in (d.listing for d in mine):
+            until = max(until, marker.modified)  # it was uploaded once more
     is_old = {item.key: item.modified <= until for item in ports.inbox().list(folder)}
     if is_old.get(folder + MARKER, True) and folder + STATUS in is_old:
         is_old[folder + STATUS] = True
@@ -202,6 +210,8 @@ def _begin(ports: Ports, marker: Listed, objects: _Objects) -> int:
         if reserved is None:
             with ports.catalogue.reading() as connection:
                 _admit(connection, organisation, name, drop, now)
+                if connection.scalar(_ERASED, objects.identity(marker)):
+                    raise Invalid(f"these files were erased: delete them, or change {MARKER} to register them again")
         _check_announced(announced, objects)
     except (Misconfigured, NotFound, Unavailable):  # the marker can't be read now: this says nothing about the dataset
         raise
@@ -275,6 +285,7 @@ def _is_known(connection: sa.Connection, marker: Listed, objects: _Objects) -> b
     """Whether this drop was handled before. Uploading the marker again makes a new drop only after a failure."""
     drop = objects.identity(marker)
     succeeded = sa.exists().where(assets.c.id == inbox_drops.c.asset, assets.c.state != State.FAILED)
+    succeeded = succeeded.where(assets.c.erased.is_(None) | (assets.c.erased >= marker.modified))
     same = sa.or_(inbox_drops.c.etag == drop["etag"], (inbox_drops.c.listing == drop["listing"]) & succeeded)
     if looks_like_an_id(objects.folder.split("/")[1]):  # a reserved dataset has only one drop
         same = sa.or_(same, inbox_drops.c.asset != "")

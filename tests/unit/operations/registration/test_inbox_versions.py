@@ -59,3 +59,12 @@ def test_erasure_is_complete_when_nothing_can_write_any_more(database: str) -> N
     assert len(world.rows(complete)) == 1
     erase(world, asset)
     assert len(world.rows(complete)) == 1
+
+
+def test_erased_files_that_are_uploaded_again_are_refused_and_kept(database: str) -> None:
+    world = World(settings={"database": database})
+    asset = drop(world, "a")["id"]
+    erase(world, asset)
+    assert "were erased" in drop(world, "a")["reason"]
+    assert "a" in erase(world, asset)
+    assert drop(world, "a", b'{"metadata": {}}')["version"] == 2
