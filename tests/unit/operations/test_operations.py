@@ -144,8 +144,8 @@ def test_repeated_translation_request_returns_the_same_asset(world: World) -> No
 def test_translation_that_the_caller_cannot_read_is_not_returned(world: World) -> None:
     model = world.imported(metadata={"framework": "sklearn"}, visibility="private")
     first = world.post("translate", "/", {"model": model.id}, ALICE)
-    world.govern("visibility", first.id, {"visibility": "private"})
     world.govern("visibility", model.id, {"visibility": "public"})
+    world.govern("visibility", first.id, {"visibility": "private"})
     with pytest.raises(Forbidden, match="role publisher in acme"):
         world.post("translate", "/", {"model": model.id}, CAROL)
     second = world.post("translate", "/", {"model": model.id}, BOB)

@@ -11,7 +11,7 @@ from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, audit, grants
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Role, State, check_name
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Role, State, Visibility, check_name
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
 from polyshare.operations.access import find_to_govern, note, organisation_of
@@ -53,14 +53,15 @@ def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Gran
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
-    """A translation then keeps this visibility, until it is narrowed to that of its model."""
+    """A translation then keeps this visibility, unless it is that of its model and not public."""
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = governed(connection, caller, reference, now)
         narrows = asset.visibility.exceeds(body.visibility)
-        values: dict[str, str] = {"visibility": body.visibility}
+        values: dict[str, str | None] = {"visibility": body.visibility}
         if model := models_of(connection, [asset]).get(asset.id):
-            values["access"] = Access.MODEL if narrows and body.visibility == model.visibility else Access.OWN
+            follows = body.visibility == model.visibility != Visibility.PUBLIC
+            values["access"] = (asset.access and Access.MODEL) if follows else Access.OWN
         connection.execute(assets.update().where(assets.c.id == asset.id).values(**values))
         note(connection, caller, "visibility", asset, now, detail={"visibility": body.visibility})
         journal.append(connection, ports, asset.id, "visibility", values)
