@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.assets import Asset, find_asset
 from polyshare.catalogue.tables import assets, grants
 from polyshare.domain.assets import Caller, Kind, Role, State, Visibility
 from polyshare.errors import Conflict
 from polyshare.operations.rule import readable
 
 _NAMED = assets.c.organisation == sa.bindparam("organisation"), assets.c.name == sa.bindparam("name")
-_VERSIONS = sa.select(assets.c.visibility, assets.c.erased).where(*_NAMED, assets.c.version.is_not(None))
+_VERSIONS = sa.select(assets).where(*_NAMED, assets.c.version.is_not(None))
 _LAST = _VERSIONS.order_by(assets.c.version.desc()).limit(1)
 
 
@@ -23,7 +24,7 @@ def admit_version(
     wanted: Visibility | None,
     now: float,
 ) -> Visibility:
-    """The visibility of a new version: the wanted one, private after a private version, otherwise the organisation.
+    """The visibility of a new version: by default private if the last version is, or the caller's own last one.
 
     Raises Conflict if the caller can't read the name, or it belongs to another kind of asset.
     """
@@ -33,7 +34,13 @@ def admit_version(
     query = sa.select(assets.c.kind).where(*_NAMED, assets.c.kind.in_(others), counts).limit(1)
     if other := connection.scalar(query, {"organisation": organisation, "name": name}):
         raise Conflict(f"{organisation}/{name} is the name of a {Kind(other).noun}: give this {kind.noun} another name")
-    return wanted or (Visibility.PRIVATE if last == Visibility.PRIVATE else Visibility.ORGANISATION)
+    continued = [last]
+    if last is not None and (last.erased is not None or last.owner != caller.subject):
+        kept = _LAST.where(assets.c.erased.is_(None))
+        for one in (kept, kept.where(assets.c.owner == caller.subject)):
+            continued.append(find_asset(connection, one, {"organisation": organisation, "name": name}))
+    is_private = any(row and row.visibility == Visibility.PRIVATE for row in continued)
+    return wanted or (Visibility.PRIVATE if is_private else Visibility.ORGANISATION)
 
 
 def check_still_admitted(connection: sa.Connection, owner: str, organisation: str, name: str, now: float) -> None:
@@ -46,10 +53,10 @@ def check_still_admitted(connection: sa.Connection, owner: str, organisation: st
     _check_reader(connection, Caller(owner, dict.fromkeys(member, Role.READER)), organisation, name, now)
 
 
-def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, name: str, now: float) -> str | None:
-    """Returns the last version's visibility. Erased versions count only if there are no others."""
+def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, name: str, now: float) -> Asset | None:
+    """Returns the last version. Erased versions count only if there are no others."""
     named = {"organisation": organisation, "name": name}
-    last = connection.execute(_LAST, named).first()
+    last = find_asset(connection, _LAST, named)
     if last is None:
         return None
     if last.visibility == Visibility.PRIVATE or last.erased is not None:
@@ -59,4 +66,4 @@ def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, 
         best = _VERSIONS.add_columns(shown).order_by(assets.c.erased.is_not(None), shown.desc()).limit(1)
         if not connection.execute(best, named).one().shown:
             raise Conflict(f"the name {organisation}/{name} is taken, and you can't read it: choose another name")
-    return str(last.visibility)
+    return last
