@@ -16,6 +16,7 @@ from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, read_asset
 from polyshare.catalogue.tables import assets, grants, parents
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility
 
+PARTNER = "requested_by"  # field of a translation that another organisation requested
 models, _links = assets.alias("models"), parents.alias("links")
 _IS_TRANSLATION = assets.c.kind == Kind.TRANSLATION
 _TO_MODEL = sa.and_(_links.c.role == "model", _links.c.parent == models.c.id)
@@ -53,7 +54,9 @@ def _readable(subject: Any, member: Any, now: Any) -> sa.ColumnElement[bool]:
 
     itself = admits(assets)
     alone = (~_IS_TRANSLATION | (assets.c.access == Access.OWN)) & itself
-    with_model = ((assets.c.access == Access.MODEL) | itself) & its_model(admits(models) | granted(models))
+    partner = assets.c.fields[PARTNER].as_string()  # one partner must not learn of another
+    concerns = sa.or_(assets.c.organisation.in_(member), partner.is_(None), partner.in_(member))
+    with_model = ((assets.c.access == Access.MODEL) | itself) & its_model(admits(models) | granted(models), concerns)
     mine = (assets.c.owner == subject) & assets.c.organisation.in_(member)
     return sa.and_(assets.c.state.not_in(UNACKNOWLEDGED) | mine, alone | granted(assets) | with_model)
 
@@ -124,9 +127,6 @@ def _following(translation: Asset, model: Asset) -> Asset:
     if translation.erased is None and model.erased is not None:
         values |= {"erased": model.erased, **ERASED_COLUMNS}
     return replace(translation, **values)
-
-
-PARTNER = "requested_by"  # field of a translation that another organisation requested
 
 
 def is_offered(fields: Mapping[str, object], caller: Caller) -> bool:
