@@ -50,7 +50,8 @@ def test_translation_that_was_published_on_its_own_stays_so_and_is_named(world):
     narrowed = world.govern("visibility", model, {"visibility": "private"})
     assert narrowed.wider_translations == {translation: "everybody, other"}
     assert "anybody" in readers(world, translation) & readers(rebuilt(world), translation)
-    assert world.govern("visibility", translation, {"visibility": "private"}).follows == model
+    for _ in range(2):
+        assert world.govern("visibility", translation, {"visibility": "private"}).follows == model
     assert readers(world, translation) == {"alice", "carol"}
     world.govern("visibility", model, {"visibility": "public"})
     assert "anybody" in readers(world, translation) & readers(rebuilt(world), translation)
@@ -75,6 +76,8 @@ def test_partner_translates_without_gaining_rights_or_replacing_the_owners_trans
     world.settle()
     assert [status(world.ports, one, model).translation for one in (ALICE, CAROL)] == [own, theirs]
     assert world.get("fetch_asset", f"/{theirs}", CAROL).request.request["inputs"].keys() == {"model"}
+    world.govern("share", model, {"organisation": "third"})
+    assert (readers(world, own), readers(world, theirs)) == ({"alice", "carol", "dave"}, {"alice", "carol"})
     with pytest.raises(Forbidden):
         world.govern("visibility", theirs, {"visibility": "public"}, CAROL)
     world.govern("visibility", model, {"visibility": "organisation"})
@@ -117,6 +120,26 @@ def test_sweep_erases_the_translation_after_an_interrupted_erasure(world):
 def test_visibility_of_a_new_version(world, first, wanted, second):
     world.dataset(name="mine", visibility=first)
     assert status(world.ports, ALICE, world.dataset(name="mine", visibility=wanted).id).visibility == second
+
+
+def test_neither_an_erased_version_nor_a_colleagues_widens_the_default(world):
+    world.dataset(name="mine", visibility="private")
+    wider = world.dataset(name="mine", visibility="organisation").id
+    world.govern("erase", wider, {"confirm": wider})
+    for caller, visibility in ((ALICE, "organisation"), (ALICE, "private"), (BOB, "organisation")):
+        world.dataset(caller=caller, name="ours", visibility=visibility)
+    assert {status(world.ports, ALICE, world.dataset(name=name).id).visibility for name in ("mine", "ours")} == {
+        "private"
+    }
+
+
+def test_erased_model_is_revoked_in_its_own_contract_and_its_translations(world):
+    model, translation = trained(world)
+    world.govern("erase", model, {"confirm": model})
+    world.govern("revoke", model, {"reason": "backdoor"})
+    world.govern("revoke", translation, {"reason": "as its model"})
+    rebuilt(world).settle(sweeps=1)
+    assert all(world.get("prove", f"/{one}").revocation for one in (model, translation))
 
 
 def test_only_readers_of_a_name_add_versions_even_if_their_upload_began_earlier(world):

@@ -98,11 +98,11 @@ def _rebuild(cluster: Cluster, client_records: ClientRecords) -> list[str]:
     cluster.scheduler.run(lambda: loss.done)
     if loss.error is not None:
         return [f"the rebuild at the end failed: {loss.error!r}"]
-    after = restorable_state(cluster)
+    after, checked = restorable_state(cluster), Checked(cluster, client_records)
     problems = [f"rebuild: {asset} is gone" for asset in before.keys() - after.keys()]
     problems += [f"rebuild: {asset} came from nowhere" for asset in after.keys() - before.keys()]
     for asset in before.keys() & after.keys():
-        known = client_records.assets.get(asset)
+        known = client_records.assets.get(checked.leader(asset))
         if known is not None and known.erasing and not known.erased:
             continue
         unsure = ("revoked", "revocation_reason") if known is not None and known.revoking else ()
@@ -111,4 +111,4 @@ def _rebuild(cluster: Cluster, client_records: ClientRecords) -> list[str]:
             for name, value in before[asset].items()
             if name not in unsure and after[asset][name] != value
         ]
-    return problems + [f"after the rebuild: {problem}" for problem in Checked(cluster, client_records).access()]
+    return problems + [f"after the rebuild: {problem}" for problem in checked.access()]

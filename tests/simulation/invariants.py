@@ -262,9 +262,14 @@ class Checked:
 
     def _revocations(self) -> Iterator[str]:
         for row in self.registered.values():
-            known = self.client_records.assets.get(row.id)
+            known = self.client_records.assets.get(self.leader(row.id))
             held = self.ledger.asset(bytes.fromhex(row.address[2:])).revocation
-            if known is not None and known.revoked is not None and row.revocation_reason != known.revoked:
+            if (
+                known is not None
+                and known.id == row.id
+                and known.revoked is not None
+                and row.revocation_reason != known.revoked
+            ):
                 yield f"the revocation of {row.id} was acknowledged and is gone"
             if row.revoked is not None:
                 if held != revocation_digest(row.revocation_reason, int(row.revoked)):

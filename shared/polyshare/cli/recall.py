@@ -30,7 +30,7 @@ def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run
     def print_text() -> None:
         echo(f"{style('revoked', fg='red', bold=True)} {ref}: {reason}")
         _print(found)
-        if any(one.governable and not one.revoked and not one.erased for one in found.descendants):
+        if any(one.governable and not one.revoked for one in found.descendants):
             echo("to revoke your descendants too, repeat the command with --descendants")
         following(f"polyshare show {found.id}")
 
@@ -74,7 +74,7 @@ def _dry_run(out: Output, ref: str) -> None:
 
 def _print(found: Governed) -> None:
     rows = [
-        (label(one.organisation, one.name, one.version, one.organisation), one.kind.replace("_", " "), one.id, _of(one))
+        (label(one.organisation, one.name, one.version, "(unnamed)"), one.kind.replace("_", " "), one.id, _of(one))
         for one in found.descendants
     ]
     if rows:
@@ -90,6 +90,5 @@ def _print(found: Governed) -> None:
 
 
 def _of(one: Descendant) -> str:
-    if one.erased or one.revoked:
-        return "erased" if one.erased else "revoked"
-    return "in use" if one.governable else f"in use: ask {one.organisation} to revoke it"
+    marks = ["revoked"] * one.revoked + ["erased"] * one.erased
+    return ", ".join(marks) or ("in use" if one.governable else f"in use: ask {one.organisation} to revoke it")

@@ -18,13 +18,14 @@ from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
+from polyshare.operations.documents import erased_document
 from polyshare.operations.governance import attestations
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.following import follow, translations_of
-from polyshare.operations.governance.govern import governed, locked
+from polyshare.operations.governance.govern import locked
 from polyshare.operations.governance.impact import family, impact
 from polyshare.operations.jobs.results import fail
-from polyshare.operations.rule import governable, models, standing, translates
+from polyshare.operations.rule import governable, models, models_of, translates
 
 _REGISTRY = Caller("polyshare")
 
@@ -39,31 +40,34 @@ LEFT_BEHIND = sa.select(assets.c.id).where(
 def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Governed:
     """Mark an asset on the ledger, permanently, as not to be used.
 
-    Idempotent for the same reason; raises Conflict if the asset was revoked for another one. With `descendants`, it
-    may be revoked or erased already, and a repeated request continues with the remaining ones.
+    Raises Conflict if it was revoked for another reason, except with `descendants`. A repeated request continues with
+    the remaining ones. An erased asset can be revoked, since copies of it exist.
     """
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = locked(connection, caller, reference, now)
-        if asset.erased is None or not body.descendants:
-            governed(connection, caller, reference, now)
+        if asset.state in UNACKNOWLEDGED or asset.record is None:
+            raise Conflict(f"{reference} is {asset.state}: it is not registered")
         named = Reference.parse(asset.id if is_address(reference) else reference)
         if named.name and not (named.version or named.alias):  # a retry would revoke the previous version
             raise Invalid(f"{reference} means its newest usable version: name the version, {reference}@{asset.version}")
-        if asset.revoked is not None and asset.revocation_reason != body.reason and not body.descendants:
+        with_model = any(model.revoked for model in models_of(connection, [asset]).values())
+        if asset.revocation_reason not in (None, body.reason) and not body.descendants and not with_model:
             raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
         _revoke(connection, ports, caller, asset, body.reason)
         query = sa.select(assets.c.id).where(family(asset.id), governable(caller, now), assets.c.revoked.is_(None))
-        others = connection.scalars(query.order_by(assets.c.kind, assets.c.id)).all() if body.descendants else ()
-    for other in others:  # translations are last, and mostly revoked with their models by then
+        if not body.descendants:  # verifiers of format 2 read only a translation's own contract
+            query = query.where(translates([asset.id]))
+        others = connection.scalars(query.order_by(assets.c.id)).all()
+    for other in others:
         with ports.catalogue.transaction() as connection:
             if row := lock_asset(connection, other):
-                _revoke(connection, ports, caller, standing(connection, caller, [row])[0], body.reason)
+                _revoke(connection, ports, caller, row, body.reason)
     return impact(ports, caller, asset.id)
 
 
 def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, reason: str) -> None:
-    if asset.revoked is not None or asset.erased is not None:
+    if asset.revoked is not None:
         return
     now = ports.clock.now()
     at = int(now)
@@ -71,7 +75,10 @@ def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asse
     note(connection, caller, "revoke", asset, now, detail={"reason": reason})
     connection.execute(stages.insert().values(asset=asset.id, stage="revoked", at=now, detail=reason))
     queue_revocation(connection, ports, asset.id, reason, at)
-    journal.append(connection, ports, asset.id, "revoke", {"reason": reason, "time": at})
+    if asset.erased is None:
+        journal.append(connection, ports, asset.id, "revoke", {"reason": reason, "time": at})
+    else:
+        journal.bury(ports, asset.id, erased_document(connection, get_asset(connection, asset.id)))
     outbox.append(connection, events.ASSET_REVOKED, subject=asset.id, ports=ports)
 
 
