@@ -89,6 +89,9 @@ openapi: setup-dev  ## derive docs/openapi.json from the functions' routes, and 
 	$(BIN)/python -m polyshare.web.openapi > .make/openapi.json && mv .make/openapi.json docs/openapi.json
 	$(BIN)/python -m polyshare.verify.schema > .make/schema.json && mv .make/schema.json docs/proof.schema.json
 
+docs: setup-dev  ## derive the references in docs/: Python API, commands, settings
+	$(BIN)/python -m tests.support.references
+
 images: setup  ## the images of functions and ledger, each built twice: the digests must be the same (see infra/images/build.sh)
 	@for image in functions ledger; do \
 	  first=$$(infra/images/build.sh $$image) && again=$$(infra/images/build.sh $$image) || exit 1; \
@@ -170,4 +173,4 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	@touch $@
 
 -include contracts/contracts.mk
-.PHONY: help images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-inboxes test-cluster test-e2e routes test-terraform
+.PHONY: help docs images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-inboxes test-cluster test-e2e routes test-terraform
