@@ -21,6 +21,7 @@ from polyshare.errors import PolyshareError
 from polyshare.ledger import artifacts
 from polyshare.ledger.chain.deploy import created_address
 from polyshare.ledger.chain.keys import make_key
+from polyshare.ledger.proofs import rlp
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import TrustRoot, Validators
 from polyshare.stack.embedded.issuer import issue
@@ -131,8 +132,6 @@ def _notification(namespace: str, token: str) -> str:
 
 def _genesis(chain_id: int, validators: list[bytes]) -> dict[str, Any]:
     """GoQuorum's genesis for a QBFT network with free gas. Berlin is its last fork."""
-    import rlp
-
     extra = rlp.encode([bytes(32), sorted(validators), [], b"", []])  # vanity, validators, vote, round, seals
     return {
         "config": {
