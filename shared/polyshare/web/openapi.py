@@ -1,7 +1,7 @@
 """`python -m polyshare.web.openapi` prints the OpenAPI document of all HTTP functions.
 
-It is derived from their routes and polyshare.api. Its examples are the requests in functions/<name>/requests/, which
-the tests also send.
+It is derived from their routes and polyshare.api. Its examples are the requests in tests/requests/<function>/, which
+the tests also send, so it runs only in a checkout.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import re
 import sys
 from collections.abc import Iterator
 from importlib.metadata import version
-from importlib.resources import files
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -26,6 +26,7 @@ from polyshare.web.problems import PROBLEM, title_of
 from polyshare.web.route import Content, Route
 
 API = tuple(name for name in FUNCTIONS if name not in ("page", "hf"))  # the functions with our own interface
+REQUESTS = Path(__file__).parents[3] / "tests" / "requests"
 _SCHEMAS = "#/components/schemas/"
 _REFERENCE = {"type": "string", "minLength": 1, "maxLength": 200}
 _ORGANISATION = {"type": "string", "pattern": api.NAME}
@@ -121,7 +122,7 @@ def document() -> dict[str, Any]:
 
 def example(function: str, operation: str) -> dict[str, Any]:
     """The example request of an operation, by the name of its handler; "event" for the event example."""
-    text = (files("functions") / function / "requests" / f"{operation}.json").read_text()
+    text = (REQUESTS / function / f"{operation}.json").read_text()
     found: dict[str, Any] = json.loads(text)
     return found
 

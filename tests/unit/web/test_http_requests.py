@@ -20,7 +20,7 @@ from polyshare.catalogue.tables import jobs, outbox
 from polyshare.domain.assets import Caller, Role
 from polyshare.ports import Signed
 from polyshare.web import openapi
-from tests.support.http_world import EVENT_TOKEN, FOLDER, Broker, HttpWorld, path_of
+from tests.support.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, READER
 
 DOCUMENT = openapi.document()
@@ -28,7 +28,7 @@ EXAMPLES = [
     (function, path.stem)
     for function in openapi.API
     if function != "mlaas"  # covered by tests/unit/operations/compat/test_mlaas.py
-    for path in sorted((FOLDER / function / "requests").iterdir())
+    for path in sorted((openapi.REQUESTS / function).iterdir())
 ]
 ROUTES = {
     found["operationId"]: (path, method) for path, item in DOCUMENT["paths"].items() for method, found in item.items()
