@@ -67,11 +67,8 @@ test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network 
 verifier: setup-dev  ## the verifier for browsers, from its sources (shared/polyshare/verify/javascript)
 	@cd shared/polyshare/verify/javascript && $(NPM) ci --no-audit --no-fund --loglevel=error && node build.mjs
 
-onnxruntime: setup-dev  ## the runtime with which the page tries models, from its npm package
-	@mkdir -p .make/onnxruntime && cd .make/onnxruntime && $(NPM) pack --silent onnxruntime-web@1.31.1 >/dev/null && tar xzf *.tgz
-	@cd shared/polyshare/web/pages/static && built=../../../../../.make/onnxruntime/package/dist && \
-	  sed '/^\/\/# sourceMappingURL/d' $$built/ort.wasm.bundle.min.mjs > onnxruntime.mjs && \
-	  gzip -9nc $$built/ort-wasm-simd-threaded.wasm > onnxruntime.wasm.gz
+onnxruntime: setup  ## download the runtime with which the page tries models now, not at its first use
+	@$(BIN)/python -m polyshare.web.pages.runtime
 
 test-witness: setup-dev .make/witness/litewitness  ## the ledger's log with litewitness, a witness of public logs (needs go, and 2 minutes to build it once)
 	$(BIN)/pytest -rs tests/integration/test_witness.py
@@ -141,6 +138,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	@echo "installing the tests' dependencies"
 	@$(BIN)/uv pip install --python $(BIN)/python --require-hashes -r requirements/dev.txt
 	@$(BIN)/python requirements/programs.py .venv $(PROGRAMS)
+	@$(BIN)/python -m polyshare.web.pages.runtime >/dev/null
 	@touch $@
 
 .make/node: .make/dev package-lock.json

@@ -20,7 +20,7 @@ engine=${ENGINE:-$(basename "$(command -v podman || command -v buildah || comman
 [ -n "$engine" ] || { echo "install podman, buildah or docker" >&2; exit 1; }
 
 context=.make/images/${image/:/-} lock=requirements/$image.txt target=functions
-rm -rf "$context" && mkdir -p "$context/app" "$context/bin" "$context/programs"
+rm -rf "$context" && mkdir -p "$context/app" "$context/bin" "$context/programs" "$context/share"
 ln -s /usr/bin/python3 "$context/bin/python"
 if [[ $image == uv:* ]]; then
   target=environment lock=$context/programs/requirements.txt
@@ -50,10 +50,11 @@ if [ $target = functions ]; then
   # Remove botocore's data for unused AWS services, which saves 27 MB.
   find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
 fi
+[ "$image" != functions ] || python -m polyshare.web.pages.runtime "$context" >/dev/null
 # Remove files that differ between machines.
 find "$context/app" \( -name direct_url.json -o -name uv_cache.json -o -name REQUESTED -o -name INSTALLER -o -name '.lock' \) -delete
 find "$context/app" -type d -name __pycache__ -prune -exec rm -rf {} +
-find "$context/app" -exec chmod u=rwX,go=rX {} +
+find "$context/app" "$context/share" -exec chmod u=rwX,go=rX {} +
 
 tag=polyshare-${image/:/-}:built
 arguments=(-f infra/images/Containerfile --target "$target" ${BASE:+--build-arg "BASE=$BASE"} ${BUILD_ARGS:-})

@@ -67,6 +67,14 @@ def test_the_wheel_has_one_top_level_package(wheel: Path) -> None:
     assert {name for name in names if not name.endswith(".dist-info")} == {"polyshare"}
 
 
+def test_the_wheel_has_no_test_files_build_inputs_or_downloads(wheel: Path) -> None:
+    paths = [Path(name) for name in zipfile.ZipFile(wheel).namelist()]
+    assert [path.name for path in paths if "javascript" in path.parts] == ["verify.html"]
+    assert not [path for path in paths if {"requests", "fakes", "fake.py", "node_modules"} & set(path.parts)]
+    assert not [path for path in paths if {".wasm", ".mjs"} & set(path.suffixes)]
+    assert wheel.stat().st_size < 2_000_000
+
+
 def test_without_extras_the_client_works_and_other_commands_name_their_extra(wheel: Path, tmp_path: Path) -> None:
     user = Installed(tmp_path, wheel)
     assert "run a registry on this machine" in user.polyshare("--help")

@@ -109,11 +109,14 @@ def refuse(request: Request, error: PolyshareError) -> Response:
 
 def static(name: str) -> File:
     """A stylesheet or script of the pages."""
-    folder = files("polyshare.web.pages") / "static"
-    for file in (folder / name, folder / f"{name}.gz"):
-        if "/" not in name and not name.startswith(".") and file.is_file():
-            kind = "text/javascript" if name.endswith(".mjs") else mimetypes.guess_type(name)[0] or "text/plain"
-            return File(file.read_bytes(), kind, seconds=3600, is_gzip=file.name != name)
+    from polyshare.web.pages import runtime  # also a program, so not imported with this package
+
+    if name in runtime.PACKAGE.files:
+        kind = "text/javascript" if name.endswith(".mjs") else "application/wasm"
+        return File(runtime.compressed(name), kind, seconds=3600, is_gzip=True)
+    file = files("polyshare.web.pages") / "static" / name
+    if "/" not in name and not name.startswith(".") and file.is_file():
+        return File(file.read_bytes(), mimetypes.guess_type(name)[0] or "text/plain", seconds=3600)
     raise NotFound(f"there is no {name[:100]!r}")
 
 

@@ -10,7 +10,7 @@ from msgspec.json import encode
 
 from polyshare import api
 from polyshare.domain.assets import Kind
-from polyshare.errors import Conflict, Erased, Forbidden, NotFound, PolyshareError
+from polyshare.errors import Conflict, Erased, Forbidden, NotFound, PolyshareError, Unavailable
 from polyshare.operations.compat.mlaas import at_address
 from polyshare.operations.governance import govern
 from polyshare.operations.reading.fetch_asset import document as document_of
@@ -20,7 +20,7 @@ from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.verify.document import data_report, facts, files_of
 from polyshare.web import pages
-from polyshare.web.pages import Page, Redirect, trial, views
+from polyshare.web.pages import Page, Redirect, runtime, trial, views
 from polyshare.web.route import Answer, Call
 
 
@@ -113,7 +113,11 @@ def try_model(call: Call) -> Answer:
     """Run an ONNX model in the browser."""
     document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
     rows = encode(trial.trial(call.ports, call.caller, document)).decode()
-    values = {"title": _title(document), "id": document.id, "trial": rows}
+    values = {"title": _title(document), "id": document.id, "trial": rows, "problem": ""}
+    try:
+        runtime.ensure()
+    except Unavailable as error:
+        values["problem"] = error.message
     return Answer(200, Page("try.html", values, runs_models=True))
 
 
