@@ -20,14 +20,19 @@ from tests.support.translation.workshop import Workshop, prepare, run, train
 
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()
+IN_CI = (  # at least one model of each framework
+    "scaled_logistic_regression", "hist_gradient_boosting", "text", "xgboost_digits", "lightgbm_digits",
+    "catboost_digits", "keras_dense", "pt2_dense", "jax_dense", "onnx_dense_with_a_map",
+)  # fmt: skip
+
+
+def test_ci_covers_every_translator() -> None:
+    assert {MODELS[name].environment for name in IN_CI} == {model.environment for model in MODELS.values()}
 
 
 @pytest.mark.parametrize(
     "name",
-    [
-        pytest.param(name, marks=pytest.mark.slow if model.light else pytest.mark.exhaustive)
-        for name, model in MODELS.items()
-    ],
+    [pytest.param(name, marks=pytest.mark.slow if name in IN_CI else pytest.mark.exhaustive) for name in MODELS],
 )
 def test_translation_agrees_and_is_reproducible(name: str, tmp_path: Path) -> None:
     model = MODELS[name]
