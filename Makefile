@@ -32,8 +32,14 @@ WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n))
 test: setup-dev test-contracts-quick  ## the quick tests: about 5 minutes on 2 cores
 	$(PYTEST) -n $(WORKERS)
 
-test-all: setup-dev test-contracts-quick  ## all tests that need nothing but this checkout: half an hour to 40 minutes on 2 cores
+test-slow: setup-dev  ## only the slow tests, with a translated model of each framework
+	$(PYTEST) -m 'slow and not exhaustive' --timeout 900
+
+test-all: setup-dev test-contracts-quick  ## the quick and the slow tests: half an hour to 40 minutes on 2 cores
 	$(PYTEST) -m 'not exhaustive' --timeout 900
+
+test-exhaustive: setup-dev  ## the tests that make test-all leaves out (TESTS=… selects some)
+	$(BIN)/pytest -m exhaustive --timeout 3600 $(TESTS)
 
 lint: setup-dev  ## style, types, and derived files
 	$(BIN)/ruff check .
@@ -51,8 +57,8 @@ test-translation: setup-dev  ## every kind of model translated, wrong conversion
 translation-matrix: setup-dev  ## derive the matrix of docs/translation.md from what make test-translation measured
 	$(BIN)/python -m tests.support.translation.matrix
 
-test-terraform:  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
-	infra/terraform/test.sh
+test-terraform: .make/terraform/ready  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
+	PATH="$(TERRAFORM)/bin:$$PATH" PROVIDERS="$(TERRAFORM)/plugins" infra/terraform/test.sh
 
 test-simulation: setup-dev  ## 10,000 seeded histories of the whole flow over faulty fakes
 	$(BIN)/python -m tests.simulation --histories 10000
@@ -60,7 +66,7 @@ test-simulation: setup-dev  ## 10,000 seeded histories of the whole flow over fa
 test-faults: setup-dev  ## 100 rounds of kill -9 of real processes under load
 	$(BIN)/python -m tests.faults --rounds 100
 
-test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network of four validators (needs go and gcc, and 6 minutes to build it once)
+test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network of four validators (needs go and gcc, and 2 minutes to build it once)
 	$(BIN)/python -m tests.qbft.network $(BIN)/pytest tests/ports -k qbft
 	$(BIN)/pytest -s tests/qbft
 
@@ -103,6 +109,8 @@ LOCK := $(BIN)/uv pip compile -q --universal --generate-hashes --no-emit-index-u
 
 # From conda-forge, for the tests. `make setup` installs bubblewrap alone, where the system has none.
 PROGRAMS := bubblewrap caddy 'nodejs 24.*' postgresql
+TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' go-nocgo
+TERRAFORM := $(CURDIR)/.make/terraform
 
 lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) pyproject.toml --all-extras --group dev -o requirements/dev.txt
@@ -117,7 +125,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster --extra tables -o requirements/functions.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
-	$(BIN)/python requirements/programs.py --lock $(PROGRAMS)
+	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS)
 
 .make/uv: requirements/setup.txt
 	@mkdir -p .make
@@ -147,6 +155,17 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	@test -x node_modules/.bin/forge || { echo "npm has no forge for this machine ($$(uname -sm)): the tests run on Linux, x86-64 or arm64"; exit 1; }
 	@touch $@
 
+# conda-forge does not have the provider gavinbunney/kubectl, so it is built from its maker's sources.
+KUBECTL := $(shell awk '/terraform-provider-kubectl/ { print substr($$2, 2) }' tests/terraform/go.mod)
+
+.make/terraform/ready: requirements/programs-linux-64.lock tests/terraform/go.mod tests/terraform/go.sum | .make/dev
+	@echo "installing Terraform, its linters and providers"
+	@$(BIN)/python requirements/programs.py $(@D) $(TERRAFORM_PROGRAMS)
+	@cd tests/terraform && unset GOROOT && go="$(TERRAFORM)/bin/go" && providers=$$(echo "$(TERRAFORM)"/plugins/*) && \
+	  CGO_ENABLED=0 "$$go" build -trimpath -ldflags='-s -w' \
+	  -o "$$providers/gavinbunney/kubectl/$(KUBECTL)/linux_$$("$$go" env GOARCH)/" github.com/gavinbunney/terraform-provider-kubectl
+	@touch $@
+
 .make/geth-quorum: tests/qbft/go.mod tests/qbft/go.sum tests/qbft/tools.go
 	@mkdir -p .make
 	@for tool in go gcc; do command -v $$tool >/dev/null || { echo "$$tool is missing: GoQuorum, the node of the test network, is built with go (1.21 or newer) and gcc"; exit 1; }; done
@@ -171,4 +190,4 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	@touch $@
 
 -include contracts/contracts.mk
-.PHONY: help docs images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-inboxes test-cluster test-e2e routes test-terraform
+.PHONY: help docs onnxruntime test-slow test-exhaustive images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-inboxes test-cluster test-e2e routes test-terraform

@@ -1,33 +1,15 @@
-"""The Terraform modules pass their own tests, if Terraform is installed, and match the code."""
+"""The Terraform modules match the code. `make test-terraform` runs their own tests."""
 
 from __future__ import annotations
 
 import re
-import shutil
-import subprocess
 from dataclasses import fields
-
-import pytest
 
 from polyshare.settings import Settings
 from polyshare.web import FUNCTIONS
 from tests.support.paths import ROOT
 
 TERRAFORM = ROOT / "infra" / "terraform"
-NOTHING_TO_TEST_WITH = 77
-
-
-@pytest.mark.slow
-def test_terraform_module_tests_pass() -> None:
-    """`make test-terraform` also runs the examples."""
-    if shutil.which("terraform") is None:
-        pytest.skip("terraform is not here")
-    done = subprocess.run(
-        [TERRAFORM / "test.sh", "modules/*"], capture_output=True, text=True, timeout=280, check=False
-    )
-    if done.returncode == NOTHING_TO_TEST_WITH:
-        pytest.skip(done.stderr.splitlines()[0])
-    assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
 
 
 def test_every_function_has_its_service() -> None:
