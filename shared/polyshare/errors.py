@@ -80,13 +80,13 @@ class TooLarge(PolyshareError):
 
 
 class Mismatch(PolyshareError):
-    """Bytes do not match their digest."""
+    """Bytes do not match their digest, or a document does not match the ledger."""
 
     slug, status = "mismatch", 422
 
 
 class Unavailable(PolyshareError):
-    """A dependency does not answer. Retrying may help."""
+    """A server does not answer, or a resource is exhausted. Retrying after `retry_after` seconds may help."""
 
     slug, status = "unavailable", 503
 

@@ -50,9 +50,9 @@ _WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")
 
 @dataclass(frozen=True, slots=True)
 class ProofSource:
-    """Somebody who makes new proofs, and can add newer attestations and revocations to a document.
+    """A supplier of new proofs. It can add newer attestations and revocations to a document.
 
-    `trusted` names a node that the user trusts, if the trust root names nobody.
+    `trusted` names a node that the user trusts, if the trust root has no validators or log.
     """
 
     prove: Callable[[AssetDocument], LedgerProof | None]
@@ -60,14 +60,25 @@ class ProofSource:
 
 
 def node_source(url: str, trust_root: TrustRoot) -> ProofSource:
-    """A node of the ledger, or several separated by commas."""
+    """Use a ledger node as the source of proofs.
+
+    Args:
+        url: The node's URL, or several separated by commas.
+        trust_root: The ledger that the node must serve.
+    """
     return ProofSource(
         lambda document: prove_with(url, trust_root, bytes.fromhex(document.address[2:])), f"the node {url}"
     )
 
 
 def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
-    """Have a node prove the state of an asset's contract, or of the registry."""
+    """Get a proof from a ledger node. Raises Unavailable if no node answers.
+
+    Args:
+        url: As for `node_source`.
+        address: The 20 bytes of an asset's contract address, or of the registry's.
+        trust_root: As for `node_source`.
+    """
     from polyshare.ledger.chain.read import check_contracts
     from polyshare.ledger.proofs import prover
     from polyshare.ledger.rpc import Nodes
@@ -90,11 +101,21 @@ def verify(
     partial: bool = False,
     allow_revoked: bool = False,
 ) -> Report:
-    """Verify a fetched folder, a file in one, or any file or folder.
+    """Verify local files. If several assets have their content, report the one with the worst verdict.
 
-    Its document is polyshare.json, the file `proof`, or what the registry (`client`) finds by the content. If several
-    assets have that content, the report is about the one with the worst verdict. `partial` accepts missing files.
-    `allow_revoked` accepts revoked sources, but no revoked asset. Raises Invalid if `path` does not exist.
+    A refuted claim raises nothing: check the report's `verdict`. Raises Invalid if `path` does not exist.
+
+    Args:
+        path: A file or folder.
+        trust_root: The ledger and keys to trust, such as `Profile.read().trust_root()`, or a profile.
+        client: A client that finds files without a document by their content.
+        source: Supplies a newer proof than the document's, such as `client.proofs()`.
+        proof: A file from `polyshare prove`, to use instead of polyshare.json.
+        progress: Receives the progress of hashing.
+        profile: Supplies the defaults of `trust_root` and `rpc`.
+        rpc: The URL of a ledger node, used if there is no `source`.
+        partial: Accept missing files.
+        allow_revoked: Accept revoked sources, but no revoked asset.
     """
     if client is not None and client.profile in (trust_root, profile):
         trust_root = client.trusted()
@@ -128,9 +149,12 @@ def verify_document(
     rpc: str | None = None,
     allow_revoked: bool = False,
 ) -> Report:
-    """Run steps 2 to 11, which need no files. `found` must have a document.
+    """Run the checks that need no files.
 
-    A profile, in either place, gives its trust root, and its node as the source. `rpc` is the URL of another node.
+    Args:
+        found: The document, with any checks of its files: `LocalFiles(document, ())`.
+        path: The path to show in the report.
+        trust_root, source, profile, rpc, allow_revoked: As for `verify`.
     """
     assert found.document is not None
     trust_root = trust_root or profile

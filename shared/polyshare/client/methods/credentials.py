@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
 
 class Credentials(Connection):
+    """Tokens, keys and links are secrets: anyone who has one can use it."""
+
     def inbox_credentials(self, organisation: str | None = None) -> api.InboxCredentials:
         """Get an S3 key to upload datasets to the organisation's inbox."""
         body = api.AskInboxCredentials(organisation=organisation or self.profile.organisation)
@@ -30,13 +32,14 @@ class Credentials(Connection):
         return f"{page}/sign-in?{urlencode({'code': code})}"
 
     def issuer(self) -> api.Issuer | None:
-        """Where people sign in to this registry, if it has such an issuer."""
+        """The registry's OpenID Connect issuer, if it has one."""
         return self._endpoint.call("GET", "page", "/invitation", api.Invitation).issuer
 
     def invitation(self, url: str | None = None) -> str:
         """A link for `polyshare join` that gives somebody this client's token, once and within a week.
 
-        `url` is the registry's address for them, if it is another.
+        Args:
+            url: The registry's address for the invited person. Default: the address that this client uses.
         """
         body = api.AskSignInCode(invitation=True)
         code = self._endpoint.call("POST", "page", "/sign-in", api.SignInCode, body).code
@@ -46,7 +49,15 @@ class Credentials(Connection):
     def create_token(
         self, name: str, *, role: str = "publisher", organisation: str | None = None, seconds: float = 90 * 86_400
     ) -> api.MachineToken:
-        """A token for a machine, such as a CI: a role in one organisation, for up to a year."""
+        """Create a token for a machine, such as a CI job. Only this answer contains the secret.
+
+        Raises Conflict if the name is in use, and Forbidden if you lack the role or use a machine's token yourself.
+
+        Args:
+            name: The token's name in its organisation.
+            role: `reader`, `publisher` or `admin`.
+            seconds: Its lifetime, up to 366 days.
+        """
         body = {"name": name, "role": role, "organisation": organisation, "seconds": seconds}
         return self._endpoint.call("POST", "govern", "/tokens", api.MachineToken, body)
 
@@ -56,6 +67,10 @@ class Credentials(Connection):
         return self._endpoint.call("GET", "govern", "/tokens", api.MachineTokens, query=query)
 
     def revoke_token(self, name: str, organisation: str | None = None) -> api.MachineTokens:
-        """Revoke a token at once; returns the others."""
+        """Revoke a token at once, and return the others. Raises NotFound unless `tokens` lists it.
+
+        Args:
+            name: The token's name.
+        """
         query = {"organisation": organisation}
         return self._endpoint.call("POST", "govern", f"/tokens{segment(name)}/revoke", api.MachineTokens, query=query)

@@ -19,16 +19,31 @@ _T = TypeVar("_T")
 
 
 class Governance(Queries):
+    """Only an asset's registrant and its organisation's admins can govern it. Others get Forbidden."""
+
     def share(self, ref: str, organisation: str, *, expires: float | None = None) -> api.Grants:
-        """Let an organisation read an asset, until `expires` (Unix seconds)."""
+        """Let another organisation read an asset.
+
+        Args:
+            organisation: The organisation that gets the grant.
+            expires: The end of the grant, in Unix seconds. Default: never.
+        """
         return self._govern(ref, "share", api.Grants, api.Share(organisation=organisation, expires=expires))
 
     def unshare(self, ref: str, organisation: str) -> api.Grants:
-        """Revoke an organisation's grant."""
+        """End a grant. Raises Conflict if there is none.
+
+        Args:
+            organisation: The organisation that has the grant.
+        """
         return self._govern(ref, "unshare", api.Grants, api.Unshare(organisation=organisation))
 
     def set_visibility(self, ref: str, visibility: Visibility) -> api.Grants:
-        """Set an asset's visibility. Grants are not affected."""
+        """Set an asset's visibility. Grants are not affected.
+
+        Args:
+            visibility: `private`, `organisation` or `public`.
+        """
         return self._govern(ref, "visibility", api.Grants, api.SetVisibility(visibility=visibility))
 
     def grants(self, ref: str) -> api.Grants:
@@ -40,25 +55,33 @@ class Governance(Queries):
         return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
 
     def set_alias(self, ref: str, alias: str) -> api.Aliases:
-        """Point `org/name@alias` at this version."""
+        """Point `org/name@alias` at a version. Raises Conflict if it is unusable, and Invalid if it has no name.
+
+        Args:
+            alias: A name such as `production`.
+        """
         return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias))
 
     def remove_alias(self, ref: str) -> api.Aliases:
-        """Remove an alias, `org/name@alias`."""
+        """Remove an alias. Raises Invalid unless `ref` has the form `org/name@alias`."""
         return self._govern(ref, "unalias", api.Aliases, None)
 
     def cancel(self, ref: str) -> api.Governed:
-        """Cancel an upload, a training or a translation."""
+        """Cancel an upload, a training or a translation. Raises Conflict if it has finished."""
         return self._govern(ref, "cancel", api.Governed, None)
 
     def impact(self, ref: str) -> api.Governed:
-        """What revoking or erasing an asset affects: descendants, aliases, and the organisations that fetched them."""
+        """The effects of revoking or erasing an asset: descendants, aliases, and organisations that fetched them."""
         return self._endpoint.call("GET", "govern", segment(ref) + "/impact", api.Governed)
 
     def revoke(self, ref: str, reason: str, *, descendants: bool = False) -> api.Governed:
-        """Mark an asset and its translations on the ledger as not to be used, with a reason. This can't be undone.
+        """Mark an asset and its translations on the ledger as not to be used. This can't be undone.
 
-        `descendants` also revokes everything made from it that the caller can govern.
+        Raises Invalid for `org/name` without a version, and Conflict if it was already revoked for another reason.
+
+        Args:
+            reason: The text that readers see, up to 1,000 characters.
+            descendants: Also revoke all assets made from it that you can govern.
         """
         return self._govern(ref, "revoke", api.Governed, api.Revoke(reason=reason, descendants=descendants))
 
@@ -72,9 +95,14 @@ class Governance(Queries):
         organisation: str | None = None,
         sign: str | PathLike[str] | None = None,
     ) -> api.Attestation:
-        """State on the ledger what came of repeating a training, or of testing a translation on some hardware.
+        """Record on the ledger the outcome of repeating a training, or of testing a translation on your hardware.
 
-        `machine` is the class of the machine. `sign` is the file of an Ed25519 SSH key, as for `add_dataset`.
+        You need not govern the asset. Raises Conflict if it is unfinished, or your organisation attested it 20 times.
+
+        Args:
+            outcome: `MATCH`, `MISMATCH` or `DIFFERENT-ENVIRONMENT`.
+            machine: The class of the machine, as 1 to 20 properties.
+            detail: A comment of up to 1,000 characters.
         """
         document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
         body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
@@ -89,18 +117,31 @@ class Governance(Queries):
         return self._govern(document.id, "attest", api.Attestation, body)
 
     def conform(self, translation: str, statement: api.Statement) -> api.Conformance:
-        """Attest a translation with the measured figures: the `statement` that `polyshare conform --json` prints."""
+        """Attest a translation with measured figures. Raises Invalid if the statement is about other files.
+
+        Args:
+            translation: A reference to the translation.
+            statement: The `statement` that `polyshare conform --json` prints.
+        """
         path = segment(translation) + "/conformance"
         return self._endpoint.call("POST", "translate", path, api.Conformance, statement)
 
     def erase(self, ref: str, *, confirm: str) -> api.Governed:
-        """Delete the files and salts of an asset and its translations permanently. `confirm` repeats its UUID."""
+        """Delete the files, metadata and salts of an asset and its translations. Raises Conflict if it is unfinished.
+
+        Args:
+            confirm: The asset's UUID, because an erasure can't be undone.
+        """
         return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm))
 
     def audit(
         self, *, organisation: str | None = None, asset: str | None = None, cursor: str | None = None
     ) -> api.AuditLog:
-        """One page of the audit log, newest first."""
+        """One page of the audit log, newest first.
+
+        Args:
+            asset: Only the entries about this asset.
+        """
         query = {"organisation": organisation, "asset": asset, "cursor": cursor}
         return self._endpoint.call("GET", "govern", "/audit", api.AuditLog, query=query)
 

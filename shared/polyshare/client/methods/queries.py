@@ -18,17 +18,36 @@ _LONG_POLL = 25.0  # seconds
 
 
 class Queries(Connection):
+    """Queries return the registry's answers without checking them against the ledger.
+
+    Args:
+        ref: An asset: `org/name`, `org/name@3`, `org/name@alias`, a UUID or a contract address.
+            Some methods also accept its document.
+        organisation: The organisation that you act for. Needed only if you belong to several.
+        cursor: The `cursor` of the previous page.
+    """
+
     def status(self, ref: str, *, wait: float = 0, since: int | None = None, patience: float = 2) -> api.Status:
-        """An asset's status. `wait` waits up to 30 seconds for a change after cursor `since`."""
+        """An asset's status.
+
+        Args:
+            wait: Seconds to wait for a change, at most 30.
+            since: The `cursor` of the last status that you saw.
+            patience: Seconds to retry while the registry is unreachable.
+        """
         query = {"wait": wait or None, "since": since}
         return self._endpoint.call("GET", "query_status", segment(ref), api.Status, query=query, patience=patience)
 
     def queue(self) -> api.Queue:
-        """The jobs that run and that wait, for admins."""
+        """The running and waiting jobs. Raises Forbidden unless you are an admin."""
         return self._endpoint.call("GET", "query_status", "/", api.Queue)
 
     def follow(self, ref: str, *, seconds: float | None = None) -> Iterator[api.Status]:
-        """Yield each new status until the asset is finished. Raises Unavailable after `seconds`."""
+        """Yield each new status until the asset is finished. A failed job raises nothing: check the last `state`.
+
+        Args:
+            seconds: Raise Unavailable after this time. Default: no limit.
+        """
         end = None if seconds is None else time.monotonic() + seconds
         status = self.status(ref)
         yield status
@@ -56,7 +75,7 @@ class Queries(Connection):
         return found
 
     def contract(self, ref: str) -> api.ContractState:
-        """The current state of the asset's contract, as read by the server."""
+        """The state of an asset's contract, as the server reads it. Raises Conflict if it has no contract yet."""
         return self._endpoint.call("GET", "prove", segment(ref), api.ContractState)
 
     def chain(self) -> api.Chain:
@@ -77,10 +96,18 @@ class Queries(Connection):
         show: Sequence[str] = (),
         sha256: str | None = None,
     ) -> api.Listing:
-        """One page of the assets that the caller can read, newest first. Pass its `cursor` to get the next page.
+        """One page of the assets that you can read, newest first.
 
-        client.list(kind="model", where=["accuracy>0.9"], sort="accuracy") has the best models first. `sha256` is that
-        of one of the asset's files.
+        Args:
+            q: A part of the name.
+            kind: `dataset`, `model`, `imported_model` or `translation`.
+            organisation: Only assets of this organisation.
+            name: Only versions of this name.
+            limit: Assets per page, at most 100. Default: 50.
+            where: Conditions on metadata, metrics or parameters, such as `["accuracy>0.9"]`.
+            sort: `FIELD` for the largest first, or `FIELD:asc`. A sorted list has only one page.
+            show: Further fields to return in each asset's `fields`.
+            sha256: Only assets with a file of this digest.
         """
         query = {"q": q, "kind": kind, "organisation": organisation, "name": name, "cursor": cursor, "limit": limit}
         query |= {"where": ",".join(where) or None, "sort": sort, "show": ",".join(show) or None, "sha256": sha256}
@@ -96,13 +123,18 @@ class Queries(Connection):
         return self._endpoint.call("GET", "translate", path, api.Conformances, query={"cursor": cursor})
 
     def by_content(self, content_root: bytes) -> api.Listing:
-        """Assets with this content root that the caller can read."""
+        """The assets that you can read and that have exactly this content.
+
+        Args:
+            content_root: The Merkle root of the files, 32 bytes.
+        """
         return self._endpoint.call("GET", "catalogue", f"/content/{content_root.hex()}", api.Listing)
 
     def records(self, *, limit: int = 10_000_000) -> Iterator[api.Recorded]:
         """The contracts of all assets on the ledger, in any order, according to the registry.
 
-        Raises Mismatch if the registry sends further pages after `limit` records.
+        Args:
+            limit: Raise Mismatch if the registry sends further pages after this many records.
         """
 
         def page(cursor: str | None) -> tuple[Sequence[api.Recorded], str | None]:
@@ -112,5 +144,5 @@ class Queries(Connection):
         return entries(page, "records", limit)
 
     def trust_root(self) -> api.TrustRootDocument:
-        """What the registry says that its verifiers should trust. Compare it with a copy from another source."""
+        """The trust root that the registry offers. Compare it with a copy from another source."""
         return self._endpoint.call("GET", "prove", "/trust-root", api.TrustRootDocument)

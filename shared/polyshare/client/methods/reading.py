@@ -33,6 +33,13 @@ _NEW_SECONDS = 3600.0  # later, an asset that isn't on the ledger has a problem 
 
 
 class Reading(Queries):
+    """Reading checks documents and files against the pinned ledger, and raises Mismatch if they differ.
+
+    Args:
+        progress: An object with `begin(what, total)`, `advance(count)`, `end()` and `note(text)`; counts are bytes.
+            Default: a progress bar in notebooks.
+    """
+
     def fetch(
         self,
         ref: str | api.AssetDocument,
@@ -45,10 +52,16 @@ class Reading(Queries):
     ) -> Fetched:
         """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
 
-        The document is first checked against the pinned ledger; raises Mismatch if that fails. `part` is main, source
-        (the training code) or report. `paths` are files, folders or patterns such as *.csv, if not all files are
-        wanted; the saved document then proves them without listing the others. `force` overwrites existing files.
-        A revocation does not stop it: see `revoked_sources` and `document.revoked` of the result.
+        It also fetches a revoked asset: check `document.revoked` and `revoked_sources` of the result.
+
+        Raises Conflict if the asset has no files yet, or the folder has other files at their paths or another asset.
+        Raises Invalid if one of `paths` matches nothing, and Unavailable if the disk is too full.
+
+        Args:
+            folder: The destination.
+            paths: Only these files, folders or patterns, such as `*.csv`. The saved document lists no others.
+            part: `main`, `source` (the training code) or `report` (the job's logs).
+            force: Overwrite existing files.
         """
         from polyshare.client.files.download import fetch
 
@@ -58,17 +71,18 @@ class Reading(Queries):
         return replace(fetched, revoked_sources=report.revoked_sources, document=document)
 
     def files(self, ref: str | api.AssetDocument) -> Listing:
-        """The files of an asset, sorted by path, checked against the ledger. Each has a path, a size and a SHA-256."""
+        """An iterable of an asset's files, sorted by path. Each has `path`, `size` and `sha256`."""
         from polyshare.client.files.download import open_listing
 
         return open_listing(self._endpoint, self.checked_document(ref))
 
     def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
-        """Open a file of an asset for reading. Only the parts that are read are downloaded, and each is verified.
+        """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.
 
-        `path` can also be one of `files(ref)`, which saves reading the list again.
+        Raises Invalid if the asset has no such file.
 
-        with client.open("acme/digits@3", "train/digits.csv") as file: header = file.readline()
+        Args:
+            path: The file's path in the asset, or an item of `files(ref)`, which saves reading the list again.
         """
         from polyshare.client.files.download import open_listing
         from polyshare.client.files.reader import File, Reader
@@ -111,7 +125,7 @@ class Reading(Queries):
         return document
 
     def certificate(self, ref: str) -> Certificate:
-        """How closely a translation agrees with its model. `ref` is the translation, or a model with one."""
+        """The certificate of a translation, or of a model's newest one. Raises Conflict if there is none."""
         from polyshare.translation.certificate import decode
 
         document = self.translation(ref) or self.checked_document(ref)
@@ -121,10 +135,10 @@ class Reading(Queries):
             return decode(file.read())
 
     def checked_document(self, ref: str | api.AssetDocument, *, proven: bool = True) -> api.AssetDocument:
-        """An asset's document with its proof, checked against the pinned ledger. Raises Mismatch if it is wrong.
+        """An asset's document with its proof. Waits up to 15 seconds until a new asset is on the ledger.
 
-        Waits up to 15 seconds until a new asset is on the ledger. Raises Conflict if it is not proven then, unless
-        `proven` is False or no ledger is pinned.
+        Args:
+            proven: Raise Conflict if a ledger is pinned and the asset is not proven by then.
         """
         return self._check(ref, proven=proven)[0]
 
@@ -167,7 +181,10 @@ class Reading(Queries):
     def prove(self, address: str) -> api.LedgerProof:
         """Prove the current state of a contract and of its ancestors. Raises NotFound if it isn't on the ledger yet.
 
-        Raises Mismatch if the ledger's log no longer has what it had before, or shows an older state.
+        Raises Mismatch if the ledger's log was rewritten, or is older than at the last call.
+
+        Args:
+            address: The contract's address, `0x…`.
         """
         from polyshare.client.trust.memory import Memory
         from polyshare.ledger.proofs.headers import Header
@@ -204,10 +221,15 @@ class Reading(Queries):
         partial: bool = False,
         allow_revoked: bool = False,
     ) -> Report:
-        """Identify a file or folder and check what is claimed of it, with the newest proof that the registry has.
+        """Identify local files and check the claims about them, with the registry's newest proof.
 
-        `rpc` is the URL of a ledger node to ask for that proof instead. `partial` accepts missing files.
-        `allow_revoked` accepts revoked sources, but no revoked asset.
+        A refuted claim raises nothing: check the report's `verdict`. Raises Invalid if `path` does not exist.
+
+        Args:
+            path: A file or folder.
+            rpc: The URL of a ledger node that supplies the proof instead.
+            partial: Accept missing files.
+            allow_revoked: Accept revoked sources, but no revoked asset.
         """
         from polyshare.verify import node_source, verify
 
@@ -232,7 +254,7 @@ class Reading(Queries):
         return self._successor or self.profile
 
     def proofs(self) -> ProofSource:
-        """The registry as a source of proofs; or the profile's node, if the trust root names nobody else to trust."""
+        """The source of new proofs: the registry, or the profile's node if the trust root has no validators or log."""
         from polyshare.verify import ProofSource, node_source
 
         profile = self.trusted()

@@ -21,6 +21,21 @@ if TYPE_CHECKING:
 
 
 class Registration(Reading):
+    """Registration raises Conflict if the name belongs to another kind of asset, or you can't read that name.
+
+    Args:
+        path: A file, a folder, or a URL that fsspec reads, such as `hf://org/name` or `https://…#sha256=HEX`.
+        name: `name` or `org/name`. An existing name gets a new version.
+        metadata: Fields with texts, numbers, booleans or None.
+        visibility: `private`, `organisation` or `public`. Default: `private` if the previous version or `like` is
+            private, else `organisation`.
+        sign: The file of an Ed25519 SSH key. Its signature shows that the registry changed nothing.
+        seconds: The job's time limit. The default limits depend on the inputs and the machine.
+        memory: The job's memory limit, in bytes.
+        disk: The job's disk limit, in bytes.
+        allow_revoked: Accept revoked inputs.
+    """
+
     def add_dataset(
         self,
         path: str | PathLike[str],
@@ -35,9 +50,8 @@ class Registration(Reading):
     ) -> api.Registered:
         """Register a file or a folder as a dataset. After an interruption, the same call resumes the upload.
 
-        `path` can also be a URL that fsspec supports, such as hf://datasets/org/name or https://…#sha256=<hex>.
-        `name` is a name or organisation/name. `split` sorts files into train/ and test/: a fraction such as 0.2, or
-        test=GLOB. `sign` is the file of an Ed25519 SSH key: its signature shows that the registry changed nothing.
+        Args:
+            split: Moves files to `test/`, and the others to `train/`: a fraction such as `"0.2"`, or `"test=GLOB"`.
         """
         from polyshare.client.integrations import origin
         from polyshare.transport import folder
@@ -74,7 +88,10 @@ class Registration(Reading):
     ) -> api.Registered:
         """Register a model that was trained elsewhere. It is always labelled as imported.
 
-        Unless `metadata` has a framework, it is detected. `path` and `sign` are as for `add_dataset`.
+        Its framework is detected, unless `metadata` has the field `framework`.
+
+        Args:
+            trained_on: References to its datasets. Only you vouch for them.
         """
         from polyshare.client.integrations import origin
         from polyshare.translation.translators import framework_of
@@ -124,13 +141,25 @@ class Registration(Reading):
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
-        """Register a model and train it with `program` from `source`, or with the image's own trainer.
+        """Register a model and queue its training. Use `follow` to wait for it.
 
-        `inputs` has datasets, and models to start from, by channel. `memory` and `disk` are in bytes. `like` is a model
-        whose inputs, image, code, parameters and limits are used where none are given here; without a `name`, the new
-        model is its next version. `sign` is as for `add_dataset`. A list or tuple in `parameters` becomes JSON text.
+        Example: `client.add_model(dataset="acme/digits", image="uv:sklearn", parameters={"estimator": "mlp"})`
 
-        client.add_model(like="acme/digits", parameters={"max_iter": 500})
+        Raises Invalid without an image or inputs, or if a limit exceeds the operator's maximum.
+        Raises Conflict if an input is unfinished or revoked.
+
+        Args:
+            dataset: A dataset for the channels `train` and `test`.
+            inputs: Datasets, and models to start from, by channel: `{"base": "acme/reader@2"}`.
+            image: The environment: `uv:NAME` or `oci:IMAGE`.
+            like: A trained model whose name, inputs, image, code, parameters and limits are the defaults.
+            source: A folder with your training code. Default: the image's own trainer.
+            program: The file in `source` to run. Default: `train.py`.
+            parameters: Hyperparameters. A list or tuple becomes JSON text.
+            cpus: The number of cores. It can change the model's bytes.
+            gpus: The number of whole GPUs.
+            gpu_type: One of the operator's GPU types. Default: the first.
+            translate: Translate the trained model to ONNX.
         """
         progress = progress or default_progress()
         sources: list[Source] = []
@@ -195,12 +224,16 @@ class Registration(Reading):
         memory: int | None = None,
         disk: int | None = None,
     ) -> api.Registered:
-        """Translate a trained model to ONNX. Returns the existing translation if there is one.
+        """Queue a model's translation to ONNX, or return the existing one. Use `follow` to wait for it.
 
-        The translation is compared on the model's own dataset, or on `example`: rows like those that the model is used
-        on, as a file, a folder or a registered dataset. A file is registered privately. `dtype` is the type of
-        floating-point inputs; the default is the type in which the model computes. `seconds`, `memory` and `disk`
-        (bytes) replace the default limits. The translation fails if the example can't be read.
+        Raises Invalid for an unsupported opset, and Conflict if the model is unfinished or revoked.
+
+        Args:
+            model: A reference to a trained or imported model.
+            example: Typical rows for comparing both models: a dataset, or a file or folder to register privately.
+                Default: the model's own dataset. The translation fails if it can't read the example.
+            opset: The ONNX opset. Default: the newest that the converter supports.
+            dtype: The type of floating-point inputs. Default: the type in which the model computes.
         """
         if example is not None and Path(example).exists():
             example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
