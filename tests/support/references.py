@@ -1,0 +1,246 @@
+"""`python -m tests.support.references` writes docs/reference: the Python API, the commands and the settings."""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import inspect
+import re
+import textwrap
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import click
+import msgspec
+
+from polyshare import AsyncClient, Client, cli, errors, verify
+from polyshare.client import Profile
+from polyshare.client.methods.credentials import Credentials
+from polyshare.client.methods.governance import Governance
+from polyshare.client.methods.queries import Queries
+from polyshare.client.methods.reading import Reading
+from polyshare.client.methods.registration import Registration
+from polyshare.settings import Settings
+from polyshare.stack.embedded.parts import _CHOICES
+from polyshare.translation.certificate import Certificate
+from tests.support.definitions import Definition
+from tests.support.paths import ROOT
+
+FOLDER = ROOT / "docs" / "reference"
+TOPICS = (Registration, Queries, Reading, Governance, Credentials)
+# The variables that are not fields of Settings.
+VARIABLES = {
+    "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
+    "POLYSHARE_TOKEN": "a token to use instead of the profile's",
+    "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
+    "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
+    "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",
+    "POLYSHARE_DEBUG": "if set, commands show the traceback of an unexpected error",
+    "XDG_STATE_HOME": "the client keeps unfinished uploads and ledger checkpoints below it; default: `~/.local/state`",
+    "HTTP_PROXY, HTTPS_PROXY, NO_PROXY": "the client's proxy. Requests to this machine never use it",
+    "npm_config_registry": "the npm mirror for [downloads](../operate.md#downloads); default: as in `~/.npmrc`",
+}
+
+
+def pages() -> dict[str, str]:
+    """The text of each file in FOLDER."""
+    note = "<!-- Generated from the code by `make docs`. Don't edit this file. -->"
+    parts = {"python.md": _python(), "commands.md": _commands(), "settings.md": _settings()}
+    return {name: "\n\n".join(filter(None, [note, *blocks])) + "\n" for name, blocks in parts.items()}
+
+
+def functions(owner: Any) -> list[Definition]:
+    """The public functions that a class or module defines."""
+    public = (one for name, one in vars(owner).items() if inspect.isfunction(one) and not name.startswith("_"))
+    return [Definition.of(one) for one in public if inspect.getmodule(one) is inspect.getmodule(owner)]
+
+
+def common_arguments() -> dict[str, str]:
+    """The descriptions that the methods of Client share. They are in the docstrings of its base classes."""
+    return {name: text for topic in TOPICS for name, text in Definition.of(topic).described.items()}
+
+
+def _python() -> Iterator[str]:
+    yield "# Python API"
+    yield _table(
+        ("topic", "methods of `Client`"),
+        ((topic.__name__, ", ".join(_link(one.node.name) for one in functions(topic))) for topic in TOPICS),
+    )
+    yield "See also " + ", ".join(map(_link, ("AsyncClient", "polyshare.verify", "Errors", "Types"))) + "."
+    yield "## Client"
+    constructor = Definition.of(Client.__init__)
+    yield _code(f"polyshare.Client({constructor.signature})")
+    yield " ".join(constructor.text.split()) + " `close()`, or the end of a `with` block, closes the connections."
+    yield (
+        "The constructor raises `Misconfigured` if no registry is configured. Every request can raise `Invalid`, "
+        "`Unauthenticated`, `Forbidden`, `TooLarge` or `Unavailable`. A reference to an asset can raise `NotFound` "
+        "or `Erased`. Topics and methods name their other [errors](#errors)."
+    )
+    yield "### Common arguments"
+    yield _table(("argument", "meaning"), ((f"`{name}`", text) for name, text in sorted(common_arguments().items())))
+    for topic in TOPICS:
+        yield f"## {topic.__name__}"
+        yield Definition.of(topic).text
+        for method in functions(topic):
+            yield from _function(method, method.node.name)
+    yield "## AsyncClient"
+    absent = " and ".join(f"`{name}`" for name in dir(Client) if name[0] != "_" and not hasattr(AsyncClient, name))
+    yield (
+        f"`polyshare.AsyncClient` has the constructor and the methods of `Client`, except {absent}. Each call runs in "
+        "its own thread, and cancelling it interrupts its requests. `records` reads all pages before it returns."
+    )
+    yield _code(
+        'await client.fetch("acme/digits", "digits")\n'
+        'async for status in client.follow("acme/forest"):\n    print(status.state)'
+    )
+    yield "## polyshare.verify"
+    yield "These functions need no registry. [verify.md](../verify.md) explains the report."
+    for function in functions(verify):
+        yield from _function(function, f"verify.{function.node.name}")
+    yield from _errors()
+    yield from _types()
+
+
+def _function(function: Definition, title: str) -> Iterator[str]:
+    yield f"### {title}"
+    yield _code(textwrap.fill(f"{function.node.name}({function.signature})", 100, subsequent_indent="    "))
+    yield function.text
+    yield _table(
+        ("argument", "type", "meaning"),
+        (
+            (f"`{name}`", f"`{function.spell(kind)}`", function.described.get(name, "[common](#common-arguments)"))
+            for name, kind in function.arguments.items()
+        ),
+    )
+    result = f"`{function.spell(function.node.returns)}`"
+    record = next(filter(_is_record, function.classes(function.node.returns)), None)
+    yield f"Returns {_link(_title(record), result) if record else result}."
+
+
+def _errors() -> Iterator[str]:
+    yield "## Errors"
+    yield "Import them from `polyshare.errors`. Each has a `message`. Its `slug` names it in HTTP answers and `--json`."
+    kinds = (one for one in vars(errors).values() if isinstance(one, type) and issubclass(one, errors.PolyshareError))
+    yield _table(
+        ("error", "`slug`", "HTTP `status`", "meaning"),
+        ((f"`{one.__name__}`", one.slug, str(one.status), Definition.of(one).text) for one in kinds),
+    )
+
+
+def _types() -> Iterator[str]:
+    yield "## Types"
+    yield "Times are Unix seconds, and sizes are bytes. [agreement.md](../agreement.md) explains a certificate's parts."
+    waiting: list[type] = [Profile, verify.LocalFiles]
+    waiting += [
+        kind for owner in (*TOPICS, verify) for one in functions(owner) for kind in one.classes(one.node.returns)
+    ]
+    found: dict[type, list[str]] = {}
+    while waiting:
+        if (kind := waiting.pop()) in found or not _is_record(kind):
+            continue
+        found[kind] = [f"{one.name} = {one.value!r}" for one in kind] if issubclass(kind, enum.Enum) else []
+        for base in map(Definition.of, filter(_is_record, reversed(kind.__mro__))):
+            for field in base.fields():
+                found[kind].append(f"{field.name}: {base.spell(field.type)}  # {field.comment}".removesuffix("  # "))
+                waiting += [] if kind is Certificate else base.classes(field.type)
+    for kind in sorted(found, key=_title):
+        yield f"### {_title(kind)}"
+        yield Definition.of(kind).text
+        yield _code("\n".join(found[kind]))
+
+
+def _is_record(kind: type) -> bool:
+    has_fields = dataclasses.is_dataclass(kind) or issubclass(kind, (msgspec.Struct, enum.Enum))
+    return has_fields and kind.__module__.startswith("polyshare.")
+
+
+def _title(kind: type) -> str:
+    return f"api.{kind.__name__}" if kind.__module__.startswith("polyshare.api") else f"class {kind.__name__}"
+
+
+def _commands() -> Iterator[str]:
+    yield "# Commands"
+    yield _table(("topic", "commands"), ((topic, ", ".join(map(_link, of))) for topic, of in cli._COMMANDS.items()))
+    yield "Every command has `--help`, and `--json` to print JSON. REF [names an asset](../use.md#naming-assets)."
+    yield re.sub(r'(eval ".*")', r"`\1`", cli.polyshare.epilog or "")
+    yield from _subcommands(cli.polyshare, ())
+
+
+def _subcommands(group: click.Group, path: tuple[str, ...]) -> Iterator[str]:
+    for name in group.list_commands(click.Context(group)):
+        command = group.get_command(click.Context(group), name)
+        assert command is not None
+        context, title = click.Context(command), " ".join((*path, name))
+        yield f"{'#' * (2 + len(path))} {title}"
+        text = _escape(inspect.cleandoc(command.help or "").replace("\b\n", ""))
+        if isinstance(command, click.Group):
+            yield text
+            yield from _subcommands(command, (*path, name))
+            continue
+        yield f"`polyshare {title} {' '.join(command.collect_usage_pieces(context))}`"
+        yield text
+        options = (one for one in command.params if isinstance(one, click.Option) and "--json" not in one.opts)
+        records = filter(None, (one.get_help_record(context) for one in options))
+        yield _table(("option", "meaning"), ((f"`{flags}`", _escape(meaning)) for flags, meaning in records))
+
+
+def _settings() -> Iterator[str]:
+    yield "# Settings"
+    yield "## Client and command line"
+    yield _table(("variable", "meaning"), ((f"`{name}`", text) for name, text in VARIABLES.items()))
+    yield "## Functions"
+    yield (
+        "A function reads these variables when it starts. Mappings are JSON. Secrets are files, and settings contain "
+        "their paths. If `POLYSHARE_SETTINGS` names a JSON file, the function reads that instead. There, and in "
+        "Terraform's `settings`, names are in lower case and have no prefix."
+    )
+    yield "`polyshare up` requires no setting, and passes on only those marked in the column `up`."
+    defaults = {one.name: _default(one) for one in dataclasses.fields(Settings)}
+    yield _table(
+        ("variable", "default", "`up`", "meaning"),
+        (
+            (f"`POLYSHARE_{one.name.upper()}`", defaults[one.name], "✓" * (one.name in _CHOICES), _escape(one.comment))
+            for one in Definition.of(Settings).fields()
+            if one.name in defaults
+        ),
+    )
+    yield "[operate.md](../operate.md) explains `FUNCTION_TARGET`, `PORT` and OpenTelemetry's variables."
+    yield (
+        "The workflow templates set `POLYSHARE_JOB`, `POLYSHARE_CLUSTER`, `POLYSHARE_WORKFLOW`, "
+        "`POLYSHARE_WORKFLOW_UID` and `POLYSHARE_NODE` for the steps of a job. Don't set them yourself."
+    )
+
+
+def _default(field: dataclasses.Field[Any]) -> str:
+    value = field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
+    return "required" if value is dataclasses.MISSING else "" if value == "" else f"`{value}`"
+
+
+def _table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
+    """A Markdown table; empty if there are no rows."""
+    body = [[" ".join(cell.split()).replace("|", r"\|") for cell in row] for row in rows]
+    return "\n".join(f"| {' | '.join(row)} |" for row in (head, ["---"] * len(head), *body)) if body else ""
+
+
+def _code(text: str) -> str:
+    return f"```\n{text}\n```"
+
+
+def _escape(text: str) -> str:
+    """Plain text as Markdown. Code spans stay as they are."""
+    return re.sub(r"(`[^`]*`)|[*<]", lambda found: found[1] or "\\" + found[0], text)
+
+
+def _link(heading: str, text: str = "") -> str:
+    return f"[{text or heading}](#{anchor(heading)})"
+
+
+def anchor(heading: str) -> str:
+    """The anchor that GitHub gives a heading."""
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+
+
+if __name__ == "__main__":
+    FOLDER.mkdir(exist_ok=True)
+    for file, page in pages().items():
+        (FOLDER / file).write_bytes(page.encode())

@@ -1,0 +1,45 @@
+"""The pages in docs/reference are complete and match the code."""
+
+import dataclasses
+import re
+
+import pytest
+
+from polyshare import Client, verify
+from polyshare.settings import Settings
+from tests.support import references
+from tests.support.definitions import Definition
+from tests.support.paths import ROOT
+
+
+@pytest.mark.parametrize("columns", ["40", "200"])
+def test_references_are_up_to_date(columns: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", columns)
+    for name, page in references.pages().items():
+        assert (references.FOLDER / name).read_text("utf-8") == page, "run make docs"
+
+
+def test_every_method_of_the_client_is_listed() -> None:
+    listed = {one.node.name for topic in references.TOPICS for one in references.functions(topic)}
+    assert {name for name in dir(Client) if not name.startswith("_")} == {*listed, "close"}
+
+
+def test_every_function_and_argument_is_described() -> None:
+    for owner in (*references.TOPICS, verify):
+        common = {} if owner is verify else references.common_arguments()
+        for one in references.functions(owner):
+            assert one.text, f"{one.node.name} has no docstring"
+            assert not one.arguments.keys() - one.described - common.keys(), f"add them to Args of {one.node.name}"
+            assert not one.described.keys() - one.arguments, f"remove them from Args of {one.node.name}"
+
+
+def test_every_setting_is_described() -> None:
+    described = {one.name for one in Definition.of(Settings).fields() if one.comment}
+    assert not {one.name for one in dataclasses.fields(Settings)} - described
+
+
+def test_every_variable_in_the_code_and_the_docs_is_listed() -> None:
+    variable = re.compile(r"\bPOLYSHARE_\w*[A-Z]\b")
+    files = [*ROOT.glob("shared/polyshare/**/*.py"), *ROOT.glob("functions/**/*.py"), *ROOT.glob("docs/*.md")]
+    used = {name for file in files for name in variable.findall(file.read_text("utf-8"))}
+    assert not used - set(variable.findall((references.FOLDER / "settings.md").read_text("utf-8")))
