@@ -1,4 +1,4 @@
-"""The matrix of docs/translation.md: format × kind, made from the tests' measurements; and a summary of real models.
+"""The matrix of docs/translation.md: the tests' measurements by format, and a summary of models on real data.
 
 `python -m tests.support.translation.matrix` merges the measurements in .make/translation into
 docs/translation-matrix.json and renders the table. Models without a new measurement keep their old one; models that are
@@ -44,55 +44,42 @@ def missing() -> list[str]:
 
 
 def render() -> str:
-    """The table, with a row for each kind and format: the results of its models, or the reason why there are none."""
-    found, reasons, models = results(), declared.reasons(), declared.models().values()
-    lines = [
-        "| format | kind | translated | largest difference | same bytes again |",
-        "| --- | --- | --- | --- | --- |",
-    ]
-    for module in declared.modules():
-        for format in module.cannot:
-            of = [model for model in models if model.format == format and model.name in found]
-            for kind in declared.KINDS:
-                shown = [found[model.name] for model in of if kind in model.kinds]
-                if kind == "dynamic batch":
-                    shown = [one for model in of if (one := found[model.name]).get("dynamic_batch")]
-                lines.append(f"| {format} | {kind} | {_cell(shown, reasons.get((format, kind), ''))} |")
-    refused = [(model, found[model.name]) for model in models if model.name in found and model.refused]
-    lines += ["", "Refused, with this sentence:", "", "| format | model | why |", "| --- " * 3 + "|"]
-    lines += [f"| {model.format} | {model.name} | {_text(one['refused'])} |" for model, one in refused]
+    """The tables. They show only kinds of models that were translated."""
+    found = results()
+    formats: dict[str, list[declared.Model]] = {format: [] for module in declared.modules() for format in module.cannot}
+    for model in declared.models().values():
+        if model.name in found and "refused" not in found[model.name]:
+            formats[model.format].append(model)
+    lines = ["| format | kinds | models | largest difference | same bytes again |", "| --- " * 5 + "|"]
+    lines += [f"| {format} | {_cells(models, found)} |" for format, models in formats.items() if models]
     return "\n".join([*lines, "", *_real(found)]) + "\n"
 
 
+def _cells(models: list[declared.Model], found: dict[str, Any]) -> str:
+    measured = [found[model.name] for model in models]
+    covered = {kind for model in models for kind in model.kinds}
+    covered |= {"dynamic batch" for one in measured if one.get("dynamic_batch")}
+    kinds = ", ".join(kind for kind in declared.KINDS if kind in covered)
+    excepted = sum(one["verdict"] == "agrees_except" for one in measured)
+    count = f"{len(models)}, {excepted} with exceptions" if excepted else len(models)
+    largest = max(one["max_difference"] for one in measured)
+    same = "yes" if all(one["deterministic"] for one in measured) else "no"
+    return f"{kinds} | {count} | {largest:.1e} | {same}"
+
+
 def _real(found: dict[str, Any]) -> list[str]:
-    """The models made as users make them, by environment, and the refused ones."""
-    models = [model for model in declared.models(declared.REAL).values() if model.name in found]
+    """The models that were trained on real data, by environment."""
     groups: dict[str, list[dict[str, Any]]] = {}
-    for model in models:
-        groups.setdefault(f"`{model.environment}`", []).append(found[model.name])
-    lines = ["Models as their users make them, on real data, compared on rows that the gate never saw:", ""]
-    lines += ["| translator | models | translated | fresh rows | different answers |", "| --- " * 5 + "|"]
+    for model in declared.models(declared.REAL).values():
+        if model.name in found:
+            groups.setdefault(model.environment, []).append(found[model.name])
+    lines = ["Typical models on real data, compared on fresh rows that the gate never saw:", ""]
+    lines += ["| translator | translated | refused | fresh rows | different answers |", "| --- " * 5 + "|"]
     for name, group in groups.items():
         done = [one for one in group if "refused" not in one]
         rows, wrong = sum(one["rows"] for one in done), sum(one["wrong"] for one in done)
-        lines.append(f"| {name} | {len(group)} | {len(done)} | {rows:,} | {wrong} |")
-    lines += ["", "The refused ones:", "", "| model | why |", "| --- | --- |"]
-    return lines + [f"| {model.name} | {_text(found[model.name]['refused'])} |" for model in models if model.refused]
-
-
-def _cell(shown: list[dict[str, Any]], reason: str) -> str:
-    done = [one for one in shown if "refused" not in one]
-    if not done:
-        return f"no: {_text(shown[0]['refused'] if shown else reason)} | | "
-    largest = max(one["max_difference"] for one in done)
-    same = "yes" if all(one["deterministic"] for one in done) else "no"
-    count = f"{len(done)} model{'s' * (len(done) > 1)}"
-    excepted = sum(one["verdict"] == "agrees_except" for one in done)
-    return f"yes, {count}{f', {excepted} with exceptions' if excepted else ''} | {largest:.1e} | {same}"
-
-
-def _text(sentence: str) -> str:
-    return " ".join(sentence.replace("|", "/").split())[:300]
+        lines.append(f"| `{name}` | {len(done)} | {len(group) - len(done)} | {rows:,} | {wrong} |")
+    return lines
 
 
 def page() -> str:
