@@ -32,7 +32,7 @@ class Settings:
     oidc_issuer: str = ""  # where people sign in, if it is not jwt_issuer
     oidc_client: str = ""  # client id of the registry there; "": people use polyshare web, and tokens
     oidc_scope: str = "openid"  # scopes that a sign-in requests
-    oidc_audience: str = "polyshare"  # of the access tokens
+    oidc_audience: str = "polyshare"  # audience of the access tokens
     oidc_groups: Mapping[str, Any] = field(default_factory=dict)  # group → {organisation: role}; {}: the claim orgs
     oidc_groups_claim: str = "groups"  # the claim with a user's groups
     broker_url: str = ""  # Knative broker for events; "": post them directly to the functions
@@ -45,20 +45,20 @@ class Settings:
     bucket_blobs: str = "polyshare-blobs"  # bucket for the files of assets
     bucket_journal: str = "polyshare-journal"  # bucket from which the catalogue can be rebuilt
     bucket_inbox: str = "polyshare-inbox"  # bucket for datasets that users drop
-    inbox_role: str = ""  # ARN of the role for inbox credentials; unused in the embedded stack
+    inbox_role: str = ""  # ARN of the role for inbox credentials
     inbox_seconds: int = 3600  # lifetime of inbox credentials
     sts_endpoint: str = ""  # STS endpoint for inbox credentials; "": AWS
     inbox_url: str = ""  # inbox in another cloud instead of bucket_inbox: gs://BUCKET or az://CONTAINER
     ledger_rpc: str = ""  # URLs of interchangeable nodes, comma-separated
     ledger_public_rpc: str = ""  # the URL for clients, if different
-    ledger_key_file: str = ""  # only for the function anchor
+    ledger_key_file: str = ""  # file with the ledger's key, only for the function anchor
     ledger_kms_key: str = ""  # instead of the file: ID or ARN of a key in AWS KMS
     trust_root: Mapping[str, Any] = field(default_factory=dict)  # chain_id, registry, definitions
     runner: str = "local"  # "local": a spool folder; "argo": Argo Workflows on a cluster
     runner_spool: str = ""  # the local runner's folder of jobs
     runner_namespace: str = ""  # for jobs; default: the function's own namespace
     runner_api: str = ""  # the cluster's API server; this and the next two default to the function's cluster
-    runner_token_file: str = ""  # of the service account polyshare-runner
+    runner_token_file: str = ""  # file with the token of the service account polyshare-runner
     runner_ca_file: str = ""  # certificate authority of the cluster's API server
     runner_volumes: str = ""  # storage class of the jobs' volumes; "": the cluster's default
     gpu_types: Mapping[str, Any] = field(default_factory=dict)  # name → the node_selector and tolerations of its nodes
@@ -69,10 +69,10 @@ class Settings:
     hosts: str = ""  # additional host names of the embedded stack, comma-separated; * for any
     url_seconds: int = 300  # lifetime of a presigned URL
     hung_seconds: int = 900  # after this time, a hanging request can no longer write
-    upload_seconds: int = 86_400  # after which an upload expires if its client has stopped
+    upload_seconds: int = 86_400  # time until an abandoned upload expires
     job_seconds: int = 0  # time limit of jobs that don't ask; 0: an hour, and more for large inputs
-    job_limits: Mapping[str, Any] = field(default_factory=dict)  # of trainings that don't ask: {"cpus": 2, "gpus": 1}
-    job_maxima: Mapping[str, Any] = field(default_factory=dict)  # that a job can ask for, by the same names
+    job_limits: Mapping[str, Any] = field(default_factory=dict)  # default limits of trainings: {"cpus": 2, "gpus": 1}
+    job_maxima: Mapping[str, Any] = field(default_factory=dict)  # highest limits, named as in job_limits
     organisation_maxima: Mapping[str, Any] = field(default_factory=dict)  # running at a time: {"jobs": 4, "gpus": 2}
     sweep_seconds: float = 2.0  # between two sweeps of the embedded stack
     most_upload_bytes: int = 5 * 1024**4  # largest size of all files of one upload

@@ -56,9 +56,9 @@ class AsyncClient:
             while (status := await asyncio.to_thread(next, statuses, None)) is not None:
                 yield status
 
-    async def records(self) -> Iterator[api.Recorded]:
+    async def records(self, **options: int) -> Iterator[api.Recorded]:
         """The contracts of all assets on the ledger. All pages are read first, so iterating doesn't block."""
-        return iter(await _awaitable(lambda client: [*client.records()])(self))
+        return iter(await _awaitable(lambda client: [*client.records(**options)])(self))
 
     add_dataset = _awaitable(Client.add_dataset)
     import_model = _awaitable(Client.import_model)

@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 from polyshare.operations.status import status
+
 from polyshare.ports import Bucket
 from tests.support.world import ALICE, World
 
