@@ -3,6 +3,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 concurrency:
@@ -16,7 +17,5 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0  # tests/releases runs earlier releases
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
+      - uses: ./.github/actions/runner
       - run: .ci/run

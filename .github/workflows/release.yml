@@ -1,4 +1,4 @@
-# A tag vX.Y.Z publishes the wheel, and the images of the functions and of all job environments.
+# A tag vX.Y.Z runs CI, then publishes the wheel, and the images of the functions and of all job environments.
 #
 # Settings of the repository: a trusted publisher on the package index for this workflow; the variable IMAGE_REGISTRY (host and
 # path for images, such as registry.example.org/polyshare); the secrets IMAGE_REGISTRY_USER and IMAGE_REGISTRY_TOKEN.
@@ -9,7 +9,10 @@ on:
 permissions:
   contents: read
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
   wheel:
+    needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release
@@ -27,6 +30,7 @@ jobs:
       - run: .venv/bin/uv build --wheel --no-build-isolation --python .venv/bin/python
       - run: .venv/bin/uv publish --trusted-publishing always
   images:
+    needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     environment: release
