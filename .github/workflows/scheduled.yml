@@ -1,0 +1,33 @@
+# The tests that .ci/run leaves out, except those that need a cluster.
+name: Scheduled
+on:
+  schedule:
+    - cron: "17 2 * * 1"
+  workflow_dispatch:
+permissions:
+  contents: read
+env:
+  STRICT_SKIPS: "1"
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        make:
+          - test-exhaustive TESTS=tests/translation/test_models.py
+          - test-exhaustive TESTS=tests/translation/test_real_models.py
+          - test-exhaustive TESTS="tests/translation -k 'not test_models.py and not test_real_models.py'"
+          - test-exhaustive TESTS=tests/e2e/test_uploads.py
+          - test-exhaustive TESTS="--deselect tests/translation --deselect tests/e2e/test_uploads.py"
+          - test-qbft
+          - test-contracts test-witness test-inboxes
+          - test-simulation
+          - test-faults
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # tests/releases runs earlier releases
+      - uses: ./.github/actions/runner
+      - run: make --keep-going ${{ matrix.make }}
