@@ -17,16 +17,18 @@ from polyshare.verify.document import files_of
 
 @click.command("list")
 @click.argument("words", required=False)
-@click.option("--kind", type=click.Choice(["dataset", "model", "imported_model", "translation"]))
-@click.option("--organisation", metavar="ORG")
-@click.option("--name")
+@click.option(
+    "--kind", type=click.Choice(["dataset", "model", "imported_model", "translation"]), help="Only this kind."
+)
+@click.option("--organisation", metavar="ORG", help="Only assets of this organisation.")
+@click.option("--name", help="Only the versions of this name.")
 @click.option(
     "--where", multiple=True, metavar="'NAME>VALUE'", help="Filter by metadata, metrics or parameters; repeatable."
 )
 @click.option("--sort", metavar="NAME[:asc]", help="Sort by a number, the largest first.")
 @click.option("--show", multiple=True, metavar="NAME", help="Show this field too; repeatable.")
 @click.option("--sha256", metavar="HEX", help="Assets with this file: the value that sha256sum prints.")
-@click.option("--limit", type=click.IntRange(1, 100), default=50, show_default=True)
+@click.option("--limit", type=click.IntRange(1, 100), default=50, show_default=True, help="Assets per page.")
 @click.option("--cursor", help="Continue a list: the last page ends with its cursor.")
 @with_json
 def list_(
