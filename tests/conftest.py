@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,6 +25,9 @@ from tests.support.skips import pytest_make_collect_report, pytest_runtest_maker
 sys.setrecursionlimit(1000)
 
 os.environ["PATH"] = f"{BIN}{os.pathsep}{os.environ['PATH']}"  # as in the Makefile
+
+# A script's background jobs ignore SIGINT, and the processes that tests interrupt would inherit that.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 
 quick_catalogues.install()
 

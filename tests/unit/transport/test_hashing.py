@@ -153,10 +153,6 @@ def test_hashing_stops_soon_when_it_is_interrupted(tmp_path: Path) -> None:
         if len(counted) == 1:
             os.kill(os.getpid(), signal.SIGINT)
 
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a script's background jobs ignore it
-    try:
-        with pytest.raises(KeyboardInterrupt):
-            hash_file(path, on_bytes=count)
-    finally:
-        signal.signal(signal.SIGINT, before)
+    with pytest.raises(KeyboardInterrupt):
+        hash_file(path, on_bytes=count)
     assert sum(counted) < SMALLEST_PART
