@@ -44,7 +44,6 @@ class Model:
     environment: str
     module: str  # the module that declares it
     train: Callable[[Path], None]
-    light: bool  # in make test-all, not in make test-translation
     refused: str | None
 
 
@@ -56,7 +55,7 @@ class Models:
         self.all: dict[str, Model] = {}
 
     def add(
-        self, format: str, *kinds: str, name: str = "", light: bool = False, refused: str | None = None
+        self, format: str, *kinds: str, name: str = "", refused: str | None = None
     ) -> Callable[[Callable[[Path], None]], Callable[[Path], None]]:
         """Declare the decorated function, which trains the model, under its name."""
         assert format in self.cannot, f"{format} is not among the formats"
@@ -65,7 +64,7 @@ class Models:
         def declare(train: Callable[[Path], None]) -> Callable[[Path], None]:
             one = name or train.__name__
             assert one not in self.all, one
-            self.all[one] = Model(one, format, kinds, self.environment, self.module, train, light, refused)
+            self.all[one] = Model(one, format, kinds, self.environment, self.module, train, refused)
             return train
 
         return declare

@@ -76,7 +76,7 @@ def _xgboost(folder: Path, data: tuple[Any, Any], file: str, rounds: int = 20, *
     csv(folder, x[cut:], y[cut:])
 
 
-@add(XGBOOST, "tree ensemble", light=True)
+@add(XGBOOST, "tree ensemble")
 def xgboost_digits(folder: Path) -> None:
     _xgboost(folder, digits(), "model.json", objective="multi:softprob", num_class=10, max_depth=4)
 

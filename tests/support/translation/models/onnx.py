@@ -44,7 +44,7 @@ def _random(*shape: int, dtype: str = "float32", seed: int = 0) -> Any:
     return (np.random.default_rng(seed).normal(size=shape) / np.sqrt(shape[0])).astype(dtype)
 
 
-@add(FORMAT, "dense", light=True)
+@add(FORMAT, "dense")
 def onnx_dense_with_a_map(folder: Path) -> None:
     """A classifier with the converters' default output: probabilities as a list of maps."""
     import numpy as np

@@ -104,7 +104,7 @@ def _declare(name: str, kind: str, rows: int, estimators: Callable[[], dict[str,
         _save(folder, estimators()[name]().fit(x[:rows], y[:rows]), name)
         csv(folder, x[rows : rows + 300], y[rows : rows + 300])
 
-    add(FORMAT, kind, name=name, light=name in ("scaled_logistic_regression", "hist_gradient_boosting"))(train)
+    add(FORMAT, kind, name=name)(train)
 
 
 def _save(folder: Path, model: Any, name: str) -> None:
@@ -173,7 +173,7 @@ def forest_without_test(folder: Path) -> None:
     _save(folder, RandomForestClassifier(10, random_state=0).fit(x[:300], y[:300]), "")
 
 
-@add(FORMAT, "text with strings", light=True)
+@add(FORMAT, "text with strings")
 def text(folder: Path) -> None:
     from sklearn.feature_extraction.text import TfidfVectorizer
     from sklearn.linear_model import LogisticRegression

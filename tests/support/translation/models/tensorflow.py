@@ -57,10 +57,9 @@ def _declare(
     kinds: dict[str, str],
     save: Callable[[Any, Path], None],
     refused: str | None = None,
-    light: tuple[str, ...] = (),
 ) -> None:
     for built, kind in kinds.items():
-        _one(f"{form}_{built}", format, built, kind, save, refused, light=built in light)
+        _one(f"{form}_{built}", format, built, kind, save, refused)
 
 
 def _one(
@@ -70,8 +69,6 @@ def _one(
     kind: str,
     save: Callable[[Any, Path], None],
     refused: str | None,
-    *,
-    light: bool,
 ) -> None:
     def train(folder: Path) -> None:
         os.environ.update(TF_ENABLE_ONEDNN_OPTS="0", TF_CPP_MIN_LOG_LEVEL="3", KERAS_BACKEND="tensorflow")
@@ -85,7 +82,7 @@ def _one(
             np.savez(folder / "test" / "rows.npz", X=test)
         save(model, folder / "model")
 
-    MODELS.add(format, kind, name=name, light=light, refused=refused)(train)
+    MODELS.add(format, kind, name=name, refused=refused)(train)
 
 
 _ALL = {
@@ -99,7 +96,7 @@ _ALL = {
     "half": "float16 inputs",
 }
 _LITE = {built: kind for built, kind in _ALL.items() if built not in ("recurrent", "gru", "half")}
-_declare("keras", KERAS, _ALL, lambda model, folder: _save(model, folder, "model.keras"), light=("dense",))
+_declare("keras", KERAS, _ALL, lambda model, folder: _save(model, folder, "model.keras"))
 _declare("h5", HDF5, _ALL, lambda model, folder: _save(model, folder, "model.h5"))
 _declare("saved", SAVED, _ALL, _export)
 _declare("tflite", LITE, _LITE, _lite)
