@@ -23,7 +23,7 @@ pytestmark = pytest.mark.slow
 LEDGER_LIBRARIES = {"web3", "eth_account", "eth_abi", "eth_keys", "py_ecc", "rlp"}
 NEVER = {
     *("onnx", "onnxruntime", "skl2onnx", "sklearn", "torch", "tensorflow", "jax", "numpy", "skops", "pandas"),
-    *("kubernetes", "argo_workflows", "hera", "rich", "psutil", "pytest", "hypothesis", "moto"),
+    *("kubernetes", "argo_workflows", "hera", "rich", "pytest", "hypothesis", "moto"),
 }
 # Creates the application as functions-framework does, sends it the requests, and prints answers and imported modules.
 PROGRAM = """

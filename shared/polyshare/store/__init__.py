@@ -1,4 +1,4 @@
-"""The object store: `s3.S3Store` on anything that speaks S3, `memory.MemoryStore` for tests and simulation."""
+"""The object store: `s3.S3Store` on anything that speaks S3."""
 
 from __future__ import annotations
 
