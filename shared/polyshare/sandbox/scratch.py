@@ -35,7 +35,6 @@ class Meter:
     def __init__(self, folders: Iterable[Path], limits: Limits) -> None:
         self._folders, self._limits = tuple(folders), limits
         self._devices = {os.stat(folder).st_dev: folder for folder in self._folders}
-        self._free, _ = self._room()
         sizes = (disk.f_blocks * disk.f_frsize for disk in map(os.statvfs, self._folders))
         self._reserve = min(256 * 1024**2, min(sizes) // 100)
         self._pace = Pace(limits.disk_bytes, limits.files, pause=2.0)
@@ -52,7 +51,7 @@ class Meter:
             return Verdict("disk", "the machine's disk is nearly full: free some space, then try again", False)
         usage = measure(self._folders, self._limits)
         size = usage.size
-        if not usage.over and self._free - room - size > self._limits.disk_bytes // 8:  # others write to the disk too
+        if not usage.over:
             size += unlinked(pids, frozenset(self._devices))
             if size > self._limits.disk_bytes:
                 return Verdict("disk", _too_big(self._limits) + ", deleted files that it keeps open included")

@@ -10,6 +10,7 @@ import pytest
 
 from polyshare.errors import Unavailable
 from polyshare.sandbox import scratch
+from polyshare.sandbox.limits import Limits
 
 
 def test_any_folder_is_removed_without_programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -52,3 +53,14 @@ def test_a_folder_that_becomes_a_link_meanwhile_is_not_followed(
     with pytest.raises(Unavailable):
         scratch.remove(made)
     assert (kept / "file").exists()
+
+
+def test_deleted_files_count_although_others_free_space(tmp_path):
+    (tmp_path / "job").mkdir()
+    (tmp_path / "other").write_bytes(b"1" * 2**25)
+    meter = scratch.Meter([tmp_path / "job"], Limits(disk_bytes=2**20))
+    (tmp_path / "other").unlink()
+    with (tmp_path / "job/kept").open("wb", buffering=0) as file:
+        os.unlink(file.name)
+        file.write(b"1" * 2**21)
+        assert "deleted files" in meter.check((os.getpid(),)).reason
