@@ -80,13 +80,13 @@ class TooLarge(PolyshareError):
 
 
 class Mismatch(PolyshareError):
-    """Bytes do not match their digest, or a document does not match the ledger."""
+    """Bytes do not match their digest. Also raised if a document does not match the ledger."""
 
     slug, status = "mismatch", 422
 
 
 class Unavailable(PolyshareError):
-    """A server does not answer, or a resource is exhausted. Retrying after `retry_after` seconds may help."""
+    """A dependency does not answer. Retrying after `retry_after` seconds may help."""
 
     slug, status = "unavailable", 503
 

@@ -23,7 +23,7 @@ from polyshare.api import InboxCredentials
 from polyshare.errors import Invalid, Misconfigured, Unavailable
 from polyshare.settings import Settings
 from polyshare.stack.layout import Layout
-from polyshare.stack.listening import inner_ports
+from polyshare.stack.listening import answers, inner_ports
 from polyshare.stack.seaweedfs import weed
 from polyshare.store.inbox_session import inbox_session
 from polyshare.store.keys import Key, StaticCredentials
@@ -98,7 +98,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Seaweed]:
         sts_endpoint=endpoint,
     )
     try:
-        wait_until(lambda: weed._healthy(ports["weed_s3"]), 60)
+        wait_until(lambda: answers(f"{weed.endpoint(ports)}/healthz"), 60)
         root = Mine(*ROOT).client("s3", endpoint)
         for bucket in (INBOX, BLOBS):
             root.create_bucket(Bucket=bucket)
