@@ -119,10 +119,10 @@ class AssetDocument(Shown, kw_only=True):
     proof: LedgerProof | None = None
     """Proves the record, the result and the lineage without a node of the ledger."""
 
-    def refuse_revoked(self, reference: str, advice: str = "use another version") -> None:
+    def refuse_revoked(self, reference: str, advice: str = "") -> None:
         """Raises errors.Conflict if the asset is revoked."""
         if self.revoked is not None:
-            raise Conflict(f"{reference} was revoked: {self.revoked.reason}; {advice}")
+            raise Conflict(f"{reference} was revoked: {self.revoked.reason}" + (advice and f"; {advice}"))
 
     def to_row(self) -> dict[str, Any]:
         row = super().to_row()
