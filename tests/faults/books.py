@@ -96,7 +96,7 @@ def _is_whole(client: Client, ledger: Ledger, asset: str, name: str, folder: Pat
     assert status.revoked == (asset in ledger.revoked), f"{found}, revoked: {status.revoked}"
     if ledger.models.get(asset) != "failed":
         client.fetch(asset, folder)
-        report = client.verify(folder)
+        report = client.verify(folder, allow_revoked=True)  # its dataset may be
         expected = "revoked" if asset in ledger.revoked else "verified"
         assert report.verdict == expected, f"{found} and not {expected}: {report.checks}"
         for path, data in ledger.datasets.get(asset, {}).items():

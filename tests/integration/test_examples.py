@@ -66,7 +66,8 @@ def test_the_notebook_runs(machine: Machine) -> None:
     notebook = nbformat.read(ROOT / "examples/quickstart.ipynb", as_version=4)
     NotebookClient(notebook, timeout=600).execute(env=machine.environ, cwd=str(machine.home / "examples"))
     (report,) = (cell.outputs[0].data["text/html"] for cell in notebook.cells if "client.verify" in cell.source)
-    assert report.count("proven") == 5
+    assert report.count(">proven<") == 6
+    assert ">verified<" in report
 
 
 def test_own_training_code_is_trained_fetched_and_verified(machine: Machine) -> None:
