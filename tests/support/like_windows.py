@@ -10,6 +10,7 @@ import runpy
 import select
 import sys
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -53,7 +54,10 @@ def main() -> None:
 
 def _refusing_open_files(right: Any) -> Any:
     def checked(*paths: Any, **options: Any) -> Any:
-        taken = {os.path.realpath(link) for link in Path("/proc/self/fd").iterdir()}
+        taken = set()
+        for link in Path("/proc/self/fd").iterdir():
+            with suppress(FileNotFoundError):  # another thread closed it
+                taken.add(os.readlink(link))
         for path in paths:
             if os.path.realpath(path) in taken:
                 raise PermissionError(13, "the process cannot access the file because it is being used", str(path))
