@@ -73,6 +73,8 @@ def supervise(
                     )
         kept.drain(watched.output)
         os.close(watched.output)
+        if kept.news:
+            on_log(kept.tail())
         seconds = time.monotonic() - started
         verdict = verdict or disk.check()
         code = watched.process.returncode
