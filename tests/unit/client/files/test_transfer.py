@@ -181,7 +181,7 @@ def test_http_proxy_is_used_except_for_this_machine(store, connections, file, mo
     assert store.objects.keys() == {"http://store.invalid/far", "/near"}
 
 
-def test_password_of_a_proxy_is_sent(connections: Connections, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_password_of_a_proxy_is_sent(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.create_server(("127.0.0.1", 0)) as proxy:
         monkeypatch.setenv("https_proxy", f"http://me:p%40ss@127.0.0.1:{proxy.getsockname()[1]}")
         monkeypatch.delenv("no_proxy", raising=False)
@@ -196,6 +196,6 @@ def test_password_of_a_proxy_is_sent(connections: Connections, monkeypatch: pyte
         thread = threading.Thread(target=answer)
         thread.start()
         with pytest.raises(httpx.ProxyError, match="502"):
-            connections.stream("GET", "https://store.example/", {}).__enter__()
+            Connections().stream("GET", "https://store.example/", {}).__enter__()
         thread.join()
     assert base64.b64encode(b"me:p@ss") in asked[0]
