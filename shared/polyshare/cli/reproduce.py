@@ -24,7 +24,7 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
     """Repeat a training on this machine, and compare the files with the registered ones.
 
     The inputs are verified, and the training runs in the same environment without network. Exit code 0: the same
-    bytes; 1: other bytes; 2: other bytes, but this machine differs from the first. --attest tells everyone.
+    bytes; 1: other bytes; 2: other bytes, but this machine differs from the first. --attest publishes it.
     """
     from polyshare.client.trust.reproduce import reproduce as repeat
     from polyshare.stack.layout import Layout
