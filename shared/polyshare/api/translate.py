@@ -13,12 +13,13 @@ class Translate(Request, omit_defaults=True):
     """`example` is a dataset with rows like those that the model is used on. The default is the model's own dataset.
 
     `dtype` is the type of floating-point inputs. The default is the type in which the model computes.
+    `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.
     """
 
     model: Ref
     example: Ref | None = None
     opset: Annotated[int, Meta(ge=9, le=26)] | None = None
-    dtype: Literal["float32", "float64"] | None = None
+    dtype: Literal["float32", "float64", "float16", "int8"] | None = None
     allow_revoked: bool = False
     seconds: Annotated[int, Meta(ge=1, le=604_800)] | None = None
     """Time limit of each run of the translation."""
@@ -26,6 +27,10 @@ class Translate(Request, omit_defaults=True):
     """Memory limit of each run, in bytes."""
     disk: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
     """Limit of the files of each run, in bytes."""
+    file: Annotated[str, Meta(min_length=1, max_length=1024)] | None = None
+    """The model's file or folder, if the asset has several. The default is `onnx/model.onnx`."""
+    max_loss: Annotated[float, Meta(ge=0, le=1)] | None = None
+    """With `float16` or `int8`: the translation fails if its loss exceeds this share."""
 
 
 Count = Annotated[int, Meta(ge=0, le=2**53 - 1)]

@@ -34,7 +34,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "dataset": ("cli.register:dataset", "register a dataset"),
         "model": ("cli.register:model", "train a model on the platform, or register a finished one"),
         "cancel": ("cli.govern:cancel", "cancel an upload, a training or a translation"),
-        "translate": ("cli.follow:translate", "translate a model to ONNX"),
+        "translate": ("cli.translate:translate", "translate a model to ONNX"),
         "inbox": ("cli.register:inbox", "register datasets with any S3 client"),
     },
     "Find": {

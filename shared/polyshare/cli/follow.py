@@ -1,4 +1,4 @@
-"""status, and translate."""
+"""status."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Literal, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import click
 
@@ -14,8 +14,7 @@ from polyshare.api import Status
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, following, label, style, when, with_json
-from polyshare.cli.units import duration, size
-from polyshare.errors import Invalid, printable
+from polyshare.errors import printable
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -35,61 +34,6 @@ def status(out: Output, ref: str, follow: bool) -> int:
         found = client.status(ref)
     out.answer(found, lambda: _print(found))
     return _code(found)
-
-
-@click.command()
-@click.argument("model")
-@click.option(
-    "--example",
-    metavar="FILE",
-    help="Rows like those that the model is used on: a file, a folder or a registered dataset.  [default: the model's "
-    "own dataset]",
-)
-@click.option("--opset", type=click.IntRange(9, 26), help="ONNX opset version.  [default: the newest supported]")
-@click.option(
-    "--dtype",
-    type=click.Choice(["float32", "float64"]),
-    help="Type of floating-point inputs: models in float32 run on more hardware.  [default: the model's own]",
-)
-@click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
-@click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
-@click.option("--disk", metavar="4G", help="Limit of the translation's files.")
-@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
-@click.option("--wait", is_flag=True, help="Wait until the translation is finished.")
-@with_json
-def translate(
-    out: Output,
-    model: str,
-    example: str | None,
-    opset: int | None,
-    dtype: Literal["float32", "float64"] | None,
-    limit: str | None,
-    memory: str | None,
-    disk: str | None,
-    allow_revoked: bool,
-    wait: bool,
-) -> int | None:
-    """Translate a trained model to ONNX, with a certificate that both give the same outputs."""
-    limits = {"seconds": duration(limit), "memory": size(memory), "disk": size(disk, "--disk")}
-    with out.client() as client:
-        registered = client.translate(
-            model, example=example, opset=opset, dtype=dtype, allow_revoked=allow_revoked, **limits
-        )
-        if wait:
-            out.note(f"translation {registered.id}")
-            return follow_asset(out, client, registered.id)
-        if example is not None:  # only the job can tell whether the example fits the model
-            out.note(f"translation {registered.id}: waiting until the example is checked")
-            *_, last = client.follow(registered.id)
-            if last.state == "failed":
-                raise Invalid(f"translation {registered.id} failed: {last.reason}")
-
-    def print_text() -> None:
-        fields([("translation", registered.id), ("contract", registered.address)])
-        following(f"polyshare status {registered.id} --follow")
-
-    out.answer(registered, print_text)
-    return None
 
 
 def follow_asset(out: Output, client: Client, ref: str) -> int:

@@ -11,10 +11,10 @@ client.fetch(model.id, "model")
 
 from polyshare.client.methods.credentials import Credentials
 from polyshare.client.methods.governance import Governance
-from polyshare.client.methods.registration import Registration
+from polyshare.client.methods.translation import Translation
 from polyshare.client.profile import Profile as Profile
 from polyshare.transport.progress import Progress as Progress
 
 
-class Client(Registration, Governance, Credentials):
+class Client(Translation, Governance, Credentials):
     """A client of one registry. Methods raise polyshare.errors.PolyshareError."""

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, cast
 
+from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Status
+from polyshare.translation import footprint
 
 OPTIONS = {
     "wall_seconds": "--time",
@@ -72,6 +74,23 @@ def limits_of(document: Mapping[str, Any], capacity: Capacity | None = None, cor
     processes = 1024 if document.get("action") == "translate" else 128 * (1 + limits.cpus)
     files = max(_SMALLEST.files, limits.disk_bytes // _DISK_PER_FILE)
     return Limits.from_json({"processes": processes, "files": files, **chosen})
+
+
+def check_translation(document: Mapping[str, Any], capacity: Capacity | None, limits: Limits) -> None:
+    """Raises Invalid if the model is too large for the machine or the limits. Only the list of its files is used."""
+    sizes = {item["path"]: item["size"] for item in (document.get("channels") or {}).get("model", [])}
+    options = document.get("translate") or {}
+    need = footprint.of(sizes, options.get("file"), options.get("dtype"))
+    start = f"the model has {need.weights / _GIB:.1f} GiB, so its translation needs at least"
+    for kind, in_all, each, there, limit in (
+        ("memory", need.memory, need.memory_of_run, capacity and capacity.memory, limits.memory_bytes),
+        ("disk", need.disk, need.weights, capacity and capacity.disk, limits.disk_bytes),
+    ):
+        if there and in_all > there:
+            raise Invalid(f"{start} {in_all / _GIB:.1f} GiB of {kind}; the runner's machine has {there / _GIB:.1f}")
+        if each > limit:
+            more = advice(cast(Status, kind), document, limits)
+            raise Invalid(f"{start} {each / _GIB:.1f} GiB of {kind}; the limit is {limit / _GIB:.1f}. {more}")
 
 
 def with_advice(finished: Finished, document: Mapping[str, Any], limits: Limits) -> Finished:

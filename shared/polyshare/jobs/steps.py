@@ -253,6 +253,7 @@ class _Attempt:
         chosen = dict(self._document.get("translate") or {})
         pinned = [str(self._record.environment), str(self._document.get("gate") or "")]
         options = pipeline.Options.from_json({name: value for name, value in chosen.items() if value is not None})
+        sizing.check_translation(self._document, self._place.capacity, self._limits)
         sandbox = self._sandbox("uv:")
         self._layout.make()
         channels = self._fetch()
@@ -266,7 +267,7 @@ class _Attempt:
         def prepare(reference: str) -> Prepared:
             named = next((pin for pin in pinned if pin.startswith(reference + "@")), None)
             if named is None:
-                model = isolated_find.find(self._layout.channel("model")).framework
+                model = isolated_find.find(self._layout.channel("model"), options.file).framework
                 raise pipeline.TranslationFailed(
                     f"the files are a {model} model, but the metadata has another framework: "
                     f"register the model with framework={model}"

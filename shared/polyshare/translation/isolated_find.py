@@ -1,6 +1,6 @@
 """Finds the model among hostile files in a child process with limits on CPU time and memory.
 
-`python -m polyshare.translation.isolated_find FOLDER` is that process.
+`python -m polyshare.translation.isolated_find FOLDER FILE` is that process.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ class _Found(msgspec.Struct):
     refused: str = ""
 
 
-def find(folder: Path) -> translators.Native:
+def find(folder: Path, file: str | None = None) -> translators.Native:
     """Like translators.find, but raises Invalid also if the search exceeds its limits."""
-    command = [sys.executable, "-P", "-m", "polyshare.translation.isolated_find", str(folder)]
+    command = [sys.executable, "-P", "-m", "polyshare.translation.isolated_find", str(folder), file or ""]
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT, check=False)
     except subprocess.TimeoutExpired as error:
@@ -57,7 +57,7 @@ def main() -> None:
         resource.setrlimit(kind, (limit, limit))
     sys.setrecursionlimit(_MAX_RECURSION)
     try:
-        native = translators.find(Path(sys.argv[1]))
+        native = translators.find(Path(sys.argv[1]), sys.argv[2])
         found = _Found(native.translator.name, native.file, native.signature)
     except Invalid as error:
         found = _Found(refused=error.message)

@@ -10,6 +10,8 @@ from polyshare.errors import Invalid
 from polyshare.translation import agreement
 from polyshare.translation.agreement import Tolerance
 
+REDUCED = ("float16", "int8")  # dtypes that trade accuracy for size
+
 
 @dataclass(frozen=True, slots=True)
 class Options:
@@ -21,12 +23,16 @@ class Options:
     tolerances: Mapping[str, Tolerance] = field(default_factory=lambda: agreement.TOLERANCES)
     most_affected: float = agreement.MAX_AFFECTED
     example: bool = False  # the user chose the data: the translation fails if they can't be read
+    file: str | None = None  # the model's file or folder, if there are several
+    max_loss: float | None = None  # of a reduced model
 
     def __post_init__(self) -> None:
         if self.opset is not None and not 7 <= self.opset <= 26:
             raise Invalid(f"opset must be 7 to 26, not {self.opset}")
-        if self.dtype not in (None, "float32", "float64"):
-            raise Invalid(f"dtype {str(self.dtype)[:50]!r} is not float32 or float64")
+        if self.dtype not in (None, "float32", "float64", *REDUCED):
+            raise Invalid(f"dtype {str(self.dtype)[:50]!r} is not float32, float64, float16 or int8")
+        if self.max_loss is not None and self.dtype not in REDUCED:
+            raise Invalid("a bound of the loss needs --dtype float16 or int8: other translations must agree")
         if self.rows is not None and not agreement.MIN_ROWS <= self.rows <= 100_000:
             raise Invalid(f"rows must be {agreement.MIN_ROWS} to 100000, not {self.rows}")
         if not 0 <= self.most_affected <= agreement.MAX_AFFECTED:
@@ -36,6 +42,7 @@ class Options:
     def from_json(cls, document: Mapping[str, Any]) -> Options:
         """Read a job document's options; raises Invalid on unknown names and wrong types."""
         kinds = {"opset": int, "dtype": str, "rows": int, "most_affected": (int, float), "tolerances": dict}
+        kinds |= {"file": str, "max_loss": (int, float)}
         known = {name: value for name, value in document.items() if value is not None}
         example = known.pop("example", False) is True
         for name, value in known.items():

@@ -47,7 +47,7 @@ def translate(
     prepare: Callable[[str], Prepared],
     limits: Limits | None = None,
     concurrent: bool = True,
-    find: Callable[[Path], translators.Native] = isolated_find.find,
+    find: Callable[..., translators.Native] = isolated_find.find,
 ) -> Translated:
     """Translate the model in folder `model` and certify the translation; `work` is an empty folder.
 
@@ -58,7 +58,7 @@ def translate(
     the umask must be 022. Raises TranslationFailed, or Invalid if there is no model that can be translated.
     """
     options = options or Options()
-    native = find(model)
+    native = find(model, options.file) if options.file else find(model)
     environments = prepare(native.translator.environment), prepare(translators.GATE)
     runs = Runs(execute, work, model, data, native, *environments, limits or Limits(), concurrent)
     with ExitStack() as stack:

@@ -21,6 +21,7 @@ from polyshare.translation.certificate import Feature, Reading
 from polyshare.translation.recognition import boosting, content, jax, onnx, sklearn, tensorflow, torch
 
 GATE = "uv:gate"  # the environment of the gate
+DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
 
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
 
@@ -102,9 +103,11 @@ def framework_of(path: Path) -> str | None:
         return None
 
 
-def find(folder: Path) -> Native:
-    """The model in `folder` and its translator. Raises Invalid saying what to add unless there is exactly one."""
+def find(folder: Path, file: str | None = None) -> Native:
+    """The model in `folder` and its translator; `file` chooses among several. Raises Invalid saying what to add."""
     signature = _signature(folder)
+    if file:
+        signature = _choosing(folder, file, signature)
     framework, source = signature.framework.lower(), signature.source
     stated = [t for t in TRANSLATORS if framework in t.frameworks or framework in t.within]
     if framework and not stated:
@@ -121,16 +124,39 @@ def find(folder: Path) -> Native:
         )
     if not found and stated and len(files) == 1:
         found = [(stated[0], files[0])]  # the owner names the framework: its loader, in the sandbox, will decide
+    found = [one for one in found if one[1] == folder / DEFAULT] or found
     if len(found) == 1:
         return Native(found[0][0], str(found[0][1].relative_to(folder)), signature)
     if found:
-        names = ", ".join(str(path.relative_to(folder)) for _, path in found[:5])
-        raise Invalid(f'several files could be the model ({names}): name one in signature.json as "model"')
+        raise Invalid(
+            f"several files could be the model ({_names(folder, found)}): "
+            'name one in signature.json as "model", or with --file'
+        )
     names = ", ".join(str(path.relative_to(folder)) for path in files[:5]) or "no files"
     raise Invalid(
         f"no supported model among {names}; supported: {_formats()}. "
         'If one is, add a signature.json with "framework" and "model"'
     )
+
+
+def _choosing(folder: Path, file: str, signature: Signature) -> Signature:
+    """The description of the chosen model. One that names another model or framework does not apply."""
+    try:
+        found = _recognised(_named_file(folder, file, "--file"), _unstated())
+    except Invalid:
+        found = []
+    if signature.model and PurePosixPath(signature.model) == PurePosixPath(file):
+        return signature
+    if not found:
+        models = _names(folder, _recognised(folder, _unstated())) or "none"
+        raise Invalid(f"--file {file[:200]} is not a model of this asset; its models: {models}")
+    if signature.model or signature.framework.lower() not in ("", *found[0][0].frameworks, *found[0][0].within):
+        signature = Signature()
+    return msgspec.structs.replace(signature, model=file)
+
+
+def _names(folder: Path, found: list[tuple[Translator, Path]]) -> str:
+    return ", ".join(str(path.relative_to(folder)) for _, path in found[:12])
 
 
 def _unstated() -> list[Translator]:

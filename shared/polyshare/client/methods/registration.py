@@ -1,12 +1,11 @@
-"""Registration of datasets, models and translations."""
+"""Registration of datasets and models."""
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable, Mapping, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any
 
 from polyshare import api
 from polyshare.client.integrations.notebook import default_progress
@@ -211,44 +210,6 @@ class Registration(Reading):
             root = pin_training(self, request, code)
             request.metadata = _signed("model", owner, short, request.metadata, lambda: root, sign)
         return self._register("register_model", "/", request, sources, progress)
-
-    def translate(
-        self,
-        model: str,
-        *,
-        example: str | PathLike[str] | None = None,
-        opset: int | None = None,
-        dtype: Literal["float32", "float64"] | None = None,
-        allow_revoked: bool = False,
-        seconds: int | None = None,
-        memory: int | None = None,
-        disk: int | None = None,
-    ) -> api.Registered:
-        """Queue a model's translation to ONNX, or return the existing one. Use `follow` to wait for it.
-
-        Raises Invalid for an unsupported opset, and Conflict if the model is unfinished or revoked.
-
-        Args:
-            model: A reference to a trained or imported model.
-            example: Typical rows for comparing both models: a dataset, or a file or folder to register privately.
-                Default: the model's own dataset. The translation fails if it can't read the example.
-            opset: The ONNX opset. Default: the newest that the converter supports.
-            dtype: The type of floating-point inputs. Default: the type in which the model computes.
-        """
-        if example is not None and Path(example).exists():
-            example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
-        reference = None if example is None else str(example)
-        body = api.Translate(
-            model=model,
-            example=reference,
-            opset=opset,
-            dtype=dtype,
-            allow_revoked=allow_revoked,
-            seconds=seconds,
-            memory=memory,
-            disk=disk,
-        )
-        return self._endpoint.call("POST", "translate", "/", api.Registered, body, key=secrets.token_hex(16))
 
     def _register(
         self, function: str, path: str, request: object, sources: Sequence[Source], progress: Progress

@@ -67,7 +67,8 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
     )
     if row.action is Action.TRANSLATE:
         document.gate = document.verifier = request["gate"]
-        document.translate = {name: request[name] for name in ("opset", "dtype", "example") if name in request}
+        options = "opset", "dtype", "example", "file", "max_loss"
+        document.translate = {name: request[name] for name in options if name in request}
     return document
 
 

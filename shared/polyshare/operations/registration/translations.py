@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from typing import Any
 
@@ -34,6 +35,8 @@ from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, is_offered, readable
 from polyshare.telemetry.tracing import continue_trace
 
+_DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_loss")  # fields of a request
+
 
 def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered | Uploading, bool]:
     """Translate a model to ONNX. Returns the translation, and False if an equal one already existed.
@@ -42,6 +45,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     translator supports its framework or the opset.
     """
     from polyshare.sandbox.environment import resolve
+    from polyshare.translation.options import REDUCED, Options
     from polyshare.translation.translators import GATE, named
 
     now = ports.clock.now()
@@ -65,6 +69,9 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
                 .order_by(parents.c.role != "test", parents.c.position),
             )  # its rows are inputs of the comparison, if the caller has read access
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in (model, dataset) if one])
+    Options(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
+    if body.dtype in REDUCED and dataset is None:
+        raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
     translator = named(_framework(model))
     if body.opset is not None and body.opset > translator.opset:
         raise Invalid(
@@ -77,6 +84,8 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         "gate": resolve(GATE),
         "opset": opset,
         **({"dtype": body.dtype} if body.dtype else {}),
+        **({"file": body.file} if body.file else {}),
+        **({"max_loss": body.max_loss} if body.max_loss is not None else {}),
         **({"example": True} if body.example is not None else {}),
         "inputs": {
             "model": commitment_of(model),
@@ -102,6 +111,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     linked = [(model.id, "model")]
     if dataset is not None:
         linked.append((dataset.id, "dataset"))
+    choices = hashlib.sha256(repr([request.get(name) for name in _DECISIVE]).encode()).hexdigest()
     registration = Registration(organisation=model.organisation)
     declaration = Declaration(
         Kind.TRANSLATION,
@@ -114,10 +124,11 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             "format": "onnx",
             "opset": opset,
             "environment": environment,
+            **({"reduced_to": body.dtype} if body.dtype in REDUCED else {}),
             **({PARTNER: partner} if partner else {}),
         },
         # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
-        once=f"translate:{model.id}:{environment}:{opset}{body.dtype or ''}:{dataset and dataset.id}:{len(others)}",
+        once=f"translate:{model.id}:{choices}:{dataset and dataset.id}:{len(others)}",
     )
     return declare(ports, caller, declaration, None), True
 
@@ -164,7 +175,7 @@ def _has_translation_stage(connection: sa.Connection, model: str) -> bool:
 
 def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
     """Whether an earlier request for a translation covers this one, so that its result can be reused."""
-    same = all(earlier.get(name) == request.get(name) for name in ("schema", "environment", "gate", "opset", "dtype"))
+    same = all(earlier.get(name) == request.get(name) for name in _DECISIVE)
     is_checked = "example" in earlier or "example" not in request  # other translations may not have read their data
     return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
 

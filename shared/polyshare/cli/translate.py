@@ -1,0 +1,79 @@
+"""translate."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import click
+
+from polyshare.cli.follow import follow_asset
+from polyshare.cli.output import Output, fields, following, with_json
+from polyshare.cli.units import duration, size
+from polyshare.errors import Invalid
+
+
+@click.command()
+@click.argument("model")
+@click.option(
+    "--example",
+    metavar="FILE",
+    help="Typical rows, texts, images or sounds: a file, a folder or a registered dataset.  [default: the model's "
+    "own dataset]",
+)
+@click.option("--opset", type=click.IntRange(9, 26), help="ONNX opset version.  [default: the newest supported]")
+@click.option(
+    "--dtype",
+    type=click.Choice(["float32", "float64", "float16", "int8"]),
+    help="float32 runs on more hardware than float64. float16 and int8 make a network smaller, at a measured loss.  "
+    "[default: the model's own]",
+)
+@click.option("--max-loss", type=click.FloatRange(0, 1), metavar="0.01", help="Bound of the loss of float16 or int8.")
+@click.option("--file", metavar="PATH", help="The model, if the asset has several.  [default: onnx/model.onnx]")
+@click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
+@click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
+@click.option("--disk", metavar="4G", help="Limit of the translation's files.")
+@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
+@click.option("--wait", is_flag=True, help="Wait until the translation is finished.")
+@with_json
+def translate(
+    out: Output,
+    model: str,
+    example: str | None,
+    opset: int | None,
+    dtype: Literal["float32", "float64", "float16", "int8"] | None,
+    max_loss: float | None,
+    file: str | None,
+    limit: str | None,
+    memory: str | None,
+    disk: str | None,
+    allow_revoked: bool,
+    wait: bool,
+) -> int | None:
+    """Translate a trained model to ONNX, with a certificate that both give the same outputs."""
+    limits = {"seconds": duration(limit), "memory": size(memory), "disk": size(disk, "--disk")}
+    with out.client() as client:
+        registered = client.translate(
+            model,
+            example=example,
+            opset=opset,
+            dtype=dtype,
+            max_loss=max_loss,
+            file=file,
+            allow_revoked=allow_revoked,
+            **limits,
+        )
+        if wait:
+            out.note(f"translation {registered.id}")
+            return follow_asset(out, client, registered.id)
+        if example is not None:  # only the job can tell whether the example fits the model
+            out.note(f"translation {registered.id}: waiting until the example is checked")
+            *_, last = client.follow(registered.id)
+            if last.state == "failed":
+                raise Invalid(f"translation {registered.id} failed: {last.reason}")
+
+    def print_text() -> None:
+        fields([("translation", registered.id), ("contract", registered.address)])
+        following(f"polyshare status {registered.id} --follow")
+
+    out.answer(registered, print_text)
+    return None

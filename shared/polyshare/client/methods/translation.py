@@ -1,0 +1,65 @@
+"""Translation of models to ONNX."""
+
+from __future__ import annotations
+
+import secrets
+from os import PathLike
+from pathlib import Path
+from typing import Literal
+
+from polyshare import api
+from polyshare.client.methods.registration import Registration
+from polyshare.domain.assets import Visibility
+
+
+class Translation(Registration):
+    """A translation is a model's ONNX file with its certificate of agreement."""
+
+    def translate(
+        self,
+        model: str,
+        *,
+        example: str | PathLike[str] | None = None,
+        opset: int | None = None,
+        dtype: Literal["float32", "float64", "float16", "int8"] | None = None,
+        max_loss: float | None = None,
+        file: str | None = None,
+        allow_revoked: bool = False,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
+    ) -> api.Registered:
+        """Queue a model's translation to ONNX, or return the existing one. Use `follow` to wait for it.
+
+        Raises Invalid for an unsupported opset, and Conflict if the model is unfinished or revoked.
+
+        Args:
+            model: A reference to a trained or imported model.
+            example: Typical rows, texts, images or sounds: a dataset, or a file or folder to register privately.
+                Default: the model's own dataset. The translation fails if it can't read the example.
+            opset: The ONNX opset. Default: the newest that the converter supports.
+            dtype: The type of floating-point inputs. Default: the type in which the model computes.
+                `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.
+            max_loss: With `float16` or `int8`: fail if the loss exceeds this share, such as 0.01.
+            file: The model's file or folder, if the asset has several. Default: `onnx/model.onnx`.
+            allow_revoked: Accept a revoked model or example.
+            seconds: The time limit of each run. The default limits depend on the model and the machine.
+            memory: The memory limit of each run, in bytes.
+            disk: The disk limit of each run, in bytes.
+        """
+        if example is not None and Path(example).exists():
+            example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
+        reference = None if example is None else str(example)
+        body = api.Translate(
+            model=model,
+            example=reference,
+            opset=opset,
+            dtype=dtype,
+            max_loss=max_loss,
+            file=file,
+            allow_revoked=allow_revoked,
+            seconds=seconds,
+            memory=memory,
+            disk=disk,
+        )
+        return self._endpoint.call("POST", "translate", "/", api.Registered, body, key=secrets.token_hex(16))
