@@ -100,6 +100,24 @@ def test_its_models_are_imported_by_url(stack: Machine, tmp_path: Path) -> None:
     assert "hf://local/hub-origin" in [field["value"] for field in second.metadata["fields"]]
 
 
+def test_an_import_has_the_commit_the_name_and_one_format(stack: Machine, tmp_path: Path) -> None:
+    for name in ("model.safetensors", "pytorch_model.bin"):
+        (tmp_path / name).write_text(name)
+    client = stack.client()
+    first, second = (client.import_model(tmp_path, name="twice") for _ in range(2))
+    profile = json.loads(stack.layout.profile.read_text())
+    environ = {"HF_ENDPOINT": profile["url"].replace("{function}", "hf"), "HF_TOKEN": profile["token"]}
+    notes = stack.polyshare("model", "import", "hf://local/twice@1", environ=environ).stderr
+    assert "pytorch_model.bin" in notes
+    assert "local/twice has another origin" in notes
+    stack.polyshare("model", "import", "hf://local/twice", "--all-formats", environ=environ)
+    copies = client.list(name="local-twice", show=["origin_commit"]).assets
+    assert [(f"0x{one.fields['origin_commit']}", len(list(client.files(one.id)))) for one in copies] == [
+        (second.address, 2),
+        (first.address, 1),
+    ]
+
+
 UPLOAD = """
 import json, os, sys
 from pathlib import Path

@@ -196,6 +196,7 @@ def add_model(
 @click.option(
     "--trained-on", multiple=True, metavar="REF", help="Registered dataset that the model was trained on; repeatable."
 )
+@click.option("--all-formats", is_flag=True, help="With hf://: download the weights in all formats, not only in one.")
 @_NAME
 @_ORGANISATION
 @_META
@@ -206,6 +207,7 @@ def import_model(
     out: Output,
     path: Path | str,
     trained_on: tuple[str, ...],
+    all_formats: bool,
     name: str | None,
     organisation: str | None,
     metadata: tuple[str, ...],
@@ -236,7 +238,7 @@ def import_model(
                 out.note(f"registered {label(one.organisation, one.name, one.version, one.id)}")
             out.answer(versions, lambda: echo(f"{len(versions)} versions imported"))
             return
-        registered = client.import_model(path, **options)
+        registered = client.import_model(path, all_formats=all_formats, **options)
     out.answer(registered, lambda: _print(registered, f"polyshare show {registered.id}"))
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
+from polyshare.client.integrations import hub
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.transport.hashing import sha256_files
@@ -18,11 +19,13 @@ from polyshare.transport.progress import Progress
 
 
 @contextmanager
-def local(source: str | PathLike[str], progress: Progress) -> Iterator[tuple[Path, dict[str, Any]]]:
+def local(
+    source: str | PathLike[str], progress: Progress, *, all_formats: bool = True
+) -> Iterator[tuple[Path, dict[str, Any]]]:
     """The local path of a source, and its origin as metadata.
 
     A URL that fsspec supports is downloaded first. `#sha256=<hex>` at its end is checked. mlflow://NAME/VERSION is a
-    model version of an MLflow registry.
+    model version of an MLflow registry. Without `all_formats`, the Hub's weights come in one format.
     """
     if not isinstance(source, str) or "://" not in source:
         yield Path(source), {}
@@ -36,10 +39,10 @@ def local(source: str | PathLike[str], progress: Progress) -> Iterator[tuple[Pat
 
             yield mlflow_import.download(source, Path(folder))
             return
-        found = _download(url, Path(folder), progress)
+        found, fields = _download(url, Path(folder), progress, all_formats)
         if sha256 and (not found.is_file() or next(sha256_files([found])).hex() != sha256.lower()):
             raise Mismatch(f"{url} is not a file with SHA-256 {sha256}")
-        yield found, {"origin": _public(source)}
+        yield found, {"origin": _public(source), **fields}
 
 
 def _public(source: str) -> str:
@@ -79,14 +82,16 @@ def _get(url: str, folder: Path, progress: Progress) -> Path:
     return target
 
 
-def _download(url: str, folder: Path, progress: Progress) -> Path:
+def _download(url: str, folder: Path, progress: Progress, all_formats: bool) -> tuple[Path, dict[str, Any]]:
     if url.startswith(("https://", "http://")):
-        return _get(url, folder, progress)
+        return _get(url, folder, progress), {}
     from fsspec.core import url_to_fs
 
     try:
-        files, root = url_to_fs(url)
-        return _copy(files, root, folder, progress)
+        is_hub = hub.is_repository(url)
+        pinned, fields = hub.pinned(url) if is_hub else (url, {})
+        files, root = url_to_fs(pinned)
+        return _copy(files, root, folder, progress, all_formats or not is_hub), fields
     except PolyshareError:
         raise
     except FileNotFoundError as error:
@@ -94,16 +99,21 @@ def _download(url: str, folder: Path, progress: Progress) -> Path:
     except ValueError as error:
         raise Invalid(f"{url}: {error}") from error
     except ImportError as error:
-        raise Misconfigured(f"{url}: {error}") from error
+        advice = ": run  pip install 'polyshare[files]'" if error.name == "huggingface_hub" else ""
+        raise Misconfigured(f"{url}: {error}{advice}") from error
     except Exception as error:  # each file system has its own exceptions
         raise Unavailable(f"{url}: {error}") from error
 
 
-def _copy(files: Any, root: str, folder: Path, progress: Progress) -> Path:
+def _copy(files: Any, root: str, folder: Path, progress: Progress, all_formats: bool) -> Path:
     """Download a file, or all files of a folder. Hidden files are skipped."""
     found = files.find(root, detail=True)
     if not found:
         raise FileNotFoundError(root)
+    if not all_formats and (copies := hub.other_formats(found)):
+        size = sum(found.pop(path)["size"] or 0 for path in copies)
+        names = ", ".join(path.removeprefix(f"{root}/") for path in copies[:20]) + ", …" * (len(copies) > 20)
+        progress.note(f"left out {size / 1e6:,.0f} MB of weights in other formats (--all-formats keeps them): {names}")
     progress.begin("downloading", sum(about["size"] or 0 for about in found.values()))
     for path, about in found.items():
         name = path.rpartition("/")[2] if path == root else path.removeprefix(root).lstrip("/")

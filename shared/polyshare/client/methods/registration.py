@@ -24,7 +24,7 @@ class Registration(Reading):
 
     Args:
         path: A file, a folder, or a URL that fsspec reads, such as `hf://org/name` or `https://…#sha256=HEX`.
-        name: `name` or `org/name`. An existing name gets a new version.
+        name: `name` or `org/name`. An existing name gets a new version. Default for `hf://`: the repository's name.
         metadata: Fields with texts, numbers, booleans or None.
         visibility: `private`, `organisation` or `public`. Default: `private` if the previous version or `like` is
             private, else `organisation`.
@@ -58,10 +58,10 @@ class Registration(Reading):
         progress = progress or default_progress()
         with origin.local(path, progress) as (found, fields):
             sources = folder.hash_sources(found, progress)
-            fields = _with_card({**fields, **(metadata or {})}, sources, progress)
+            fields = _with_card(_merged(fields, metadata or {}), sources, progress)
             if split is not None:
                 sources = folder.split(sources, split)
-            owner, short = self._owner(name, organisation)
+            owner, short = self._owner(name or self._default_name(path, organisation, progress), organisation)
             fields = _signed("dataset", owner, short, fields, lambda: _root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterDataset(
@@ -78,6 +78,7 @@ class Registration(Reading):
         path: str | PathLike[str],
         *,
         trained_on: tuple[str, ...] = (),
+        all_formats: bool = False,
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
@@ -91,18 +92,19 @@ class Registration(Reading):
 
         Args:
             trained_on: References to its datasets. Only you vouch for them.
+            all_formats: With `hf://`: download the weights in all formats. Default: in one, preferably safetensors.
         """
         from polyshare.client.integrations import origin
         from polyshare.translation.translators import framework_of
         from polyshare.transport import folder
 
         progress = progress or default_progress()
-        with origin.local(path, progress) as (found, fields):
+        with origin.local(path, progress, all_formats=all_formats) as (found, fields):
             sources = folder.hash_sources(found, progress)
-            owner, short = self._owner(name, organisation)
+            owner, short = self._owner(name or self._default_name(path, organisation, progress), organisation)
             if framework := framework_of(found):
                 fields["framework"] = framework
-            fields = _with_card({**fields, **(metadata or {})}, sources, progress)
+            fields = _with_card(_merged(fields, metadata or {}), sources, progress)
             fields = _signed("imported_model", owner, short, fields, lambda: _root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterImportedModel(
@@ -218,6 +220,14 @@ class Registration(Reading):
 
         return register(self._endpoint, function, path, request, sources, progress)
 
+    def _default_name(self, path: str | PathLike[str], organisation: str | None, progress: Progress) -> str | None:
+        from polyshare.client.integrations import hub
+
+        def versions(name: str) -> list[api.Listed]:
+            return self.list(organisation=organisation or self.profile.organisation, name=name, show=["origin"]).assets
+
+        return hub.default_name(str(path), versions, progress) if hub.is_repository(path) else None
+
     def _owner(self, name: str | None, organisation: str | None) -> tuple[str | None, str | None]:
         """Split `org/name`; the default organisation is that of the profile."""
         if name is not None and "/" in name:
@@ -226,6 +236,11 @@ class Registration(Reading):
                 raise Misconfigured(f"the name has organisation {owner!r}, but organisation is {organisation!r}")
             return owner, name
         return organisation or self.profile.organisation, name
+
+
+def _merged(detected: Mapping[str, Any], explicit: Mapping[str, Any]) -> dict[str, Any]:
+    """Explicit fields replace detected ones, also `license` the field `licence`."""
+    return {name: detected[name] for name in detected if name != "licence" or "license" not in explicit} | {**explicit}
 
 
 def _with_card(metadata: Mapping[str, Any], sources: Sequence[Source], progress: Progress) -> dict[str, Any]:
