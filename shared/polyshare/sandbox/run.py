@@ -99,7 +99,7 @@ def never() -> bool:
     return False
 
 
-NO_PROGRAM = "An image needs a program `train` on its PATH that any user can run (docs/use.md, Own images)"
+NO_PROGRAM = "An image needs a program `train` on its PATH that any user can run (docs/training.md, Own images)"
 
 
 def ignore_log(_text: str) -> None:
