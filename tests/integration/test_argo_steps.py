@@ -22,7 +22,7 @@ from polyshare.jobs.job import Job
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished
-from tests.support import kubelet
+from tests.support import kubelet, wheels
 from tests.support.job_platform import Platform
 from tests.support.job_platform import serving as serving_platform
 from tests.support.kube_stub import Kube
@@ -423,7 +423,7 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
     images = {f"r/{name}:{reference[-64:-32]}": reference for name, reference in pinned.items()}
     job = platform.add(
         "translate",
-        {"model": platform.result(training), "test": {"t.csv": rows}},
+        {"model": platform.result(training), "test": {"t.csv": rows}, "python-packages": wheels.channel(tmp_path)},
         environment=pinned["translator-sklearn"],
         translate={"opset": None},
         gate=pinned["gate"],
@@ -439,3 +439,22 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
     native = next(job for job in kube.of("jobs") if "predict.py" in json.dumps(job))
     seen = [m["subPath"] for m in native["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] if "subPath" in m]
     assert not [path for path in seen if "onnx" in path or "candidate" in path or path.endswith("test")]
+    for run_job in map(json.dumps, kube.of("jobs")):
+        assert ("python-packages" in run_job) == ("r/translator-sklearn" in run_job)
+    assert '"name": "greeting"' in json.dumps(completion["run"])
+
+
+@pytest.mark.slow
+def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Platform, tmp_path: Path) -> None:
+    code = {"train.py": b"import greeting\nopen('/opt/ml/model/m', 'w').write(greeting.VERSION)"}
+    pinned = environment.resolve("uv:sklearn")
+    job = platform.add(
+        "train", {"code": code, "python-packages": wheels.channel(tmp_path)}, environment=pinned, contract=2
+    )
+    workflow = Workflow(kube, job, tmp_path, images="r/")
+    assert workflow.step().fetch()
+    kube.objects["jobs", "w-1-run"] = workflow.manifest()
+    with kubelet.serving(kube, tmp_path / "claim", CACHE, {workflow.container()["image"]: pinned}):
+        assert workflow.step().publish(watch(kube, tmp_path, patience=120))
+    assert platform.result(job) == {"m": b"1.0"}
+    assert '"name": "greeting"' in json.dumps(platform.completions[job.id]["run"])

@@ -155,6 +155,7 @@ register_dataset POST /{id}/confirm
 register_model POST /{id}/urls
 register_model POST /{id}/confirm
 # No asset.
+register_model GET /environment
 govern GET /tokens
 govern POST /tokens
 govern POST /tokens/{name}/revoke

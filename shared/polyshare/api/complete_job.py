@@ -77,6 +77,8 @@ class JobDocument(Struct, kw_only=True):
     deadline: float
     environment: str | None = None
     program: str | None = None
+    contract: int = 1
+    """The revision of the interface of training code."""
     parameters: dict[str, Any] = {}
     limits: dict[str, int] = {}
     estimates: dict[str, int] = {}

@@ -62,7 +62,7 @@ class RegisterModel(Registration, kw_only=True):
     """A dataset whose folders `train` and `test` become the channels of these names."""
     inputs: Annotated[dict[Annotated[str, Meta(pattern=CHANNEL)], Ref], Meta(max_length=16)] = {}
     """Datasets, and models to start from, each for a channel of its own. The training finds them in
-    /opt/ml/input/data/<channel>."""
+    /opt/ml/input/data/<channel>. The channel python-packages is for resolved requirements (docs/training.md)."""
     image: Annotated[str, Meta(max_length=512, description="uv:<name>[@sha256:…] or oci:<image>[:tag|@sha256:…]")]
     parameters: Fields = {}
     source: list[File] = []
@@ -82,6 +82,19 @@ class RegisterModel(Registration, kw_only=True):
     allow_revoked: bool = False
     translate: bool = True
     """Whether to translate the trained model to ONNX."""
+
+
+class Environment(Struct):
+    """The facts that a client needs to resolve requirements for a `uv:` environment."""
+
+    python: str
+    """Such as 3.11.7."""
+    platform: str
+    """As uv names it, such as x86_64-manylinux_2_36."""
+    packages: dict[str, str]
+    """Versions by name."""
+    omitted: list[str]
+    """Requirements of these packages that jobs don't need."""
 
 
 class Registered(Shown, kw_only=True):

@@ -44,9 +44,12 @@ def follow_asset(out: Output, client: Client, ref: str) -> int:
         echo(f"it continues without you: polyshare status {ref} --follow", err=True)
         return INTERRUPTED
     if last.state == "trained" and not last.erased and not out.as_json:
-        from polyshare.verify.document import data_report
+        from polyshare.verify.document import data_report, facts
 
-        if report := data_report(client.document(last.id)):
+        document = client.document(last.id)
+        if warning := facts(document).get("warnings"):
+            echo(f"{style('warning', fg='yellow', bold=True)}: {warning}")
+        if report := data_report(document):
             print_data_report(report)
             echo()
     out.answer(last, lambda: _print_outcome(last))

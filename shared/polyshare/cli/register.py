@@ -109,6 +109,9 @@ def model() -> None:
 @click.option("--source", type=_PATH, help="Folder or file with training code, if the environment accepts it.")
 @click.option("--program", help="File of the source to run.  [default: train.py]")
 @click.option(
+    "--requirements", type=_PATH, metavar="FILE", help="Packages to install.  [default: the source's requirements.txt]"
+)
+@click.option(
     "--param",
     "parameters",
     multiple=True,
@@ -138,6 +141,7 @@ def add_model(
     like: str | None,
     source: Path | None,
     program: str | None,
+    requirements: Path | None,
     parameters: tuple[str, ...],
     name: str | None,
     organisation: str | None,
@@ -165,6 +169,7 @@ def add_model(
             like=like,
             source=source,
             program=program,
+            requirements=requirements,
             parameters=hyperparameters,
             name=name,
             organisation=organisation,

@@ -7,6 +7,7 @@ from typing import TypeVar
 
 T = TypeVar("T")
 CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
+PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
 
 
 def channel_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:

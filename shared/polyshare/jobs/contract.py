@@ -9,26 +9,31 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
-from polyshare.jobs.channels import CODE
+from polyshare.jobs.channels import CODE, PACKAGES
+from polyshare.jobs.launcher import install
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, PROGRAMS, Mount, Prepared
+from polyshare.sandbox.run import HOME, PROGRAMS, Mount, Prepared, Run
 
 ROOT = "/opt/ml"
 DEFAULT_PROGRAM = "train.py"
+REVISION = 2  # in a training's request. In 1, a source was read-only, started in the home folder and got only `train`
+_LAUNCHER = "/opt/polyshare/launcher"
+_LAUNCH = "import runpy, sys; sys.path.append('/opt/polyshare'); runpy.run_module('launcher', run_name='__main__')"
 _CHANNEL = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _LONGEST_VARIABLE = 100_000  # bytes; the limit of Linux is 128 KiB
 
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """A job's folders on the host. In the sandbox, only model and output are writable."""
+    """A job's folders on the host."""
 
     work: Path
 
@@ -52,6 +57,10 @@ class Layout:
     def output(self) -> Path:
         return self.work / "output"
 
+    @property
+    def has_packages(self) -> bool:
+        return (self.channel(PACKAGES) / install.LOCK).is_file()
+
     def channel(self, name: str) -> Path:
         """The folder of a channel. Raises Invalid for an invalid name."""
         if not _CHANNEL.fullmatch(name):
@@ -62,6 +71,39 @@ class Layout:
         """Create the folders."""
         for folder in (self.data, self.config, self.model, self.output / "data"):
             folder.mkdir(parents=True, exist_ok=True)
+        (self.work / "launcher").mkdir(exist_ok=True)
+        for file in Path(install.__file__).parent.glob("*.py"):  # on a cluster, a run can mount only the job's folders
+            shutil.copyfile(file, self.work / "launcher" / file.name)
+
+
+def training(
+    environment: Prepared, layout: Layout, request: Mapping[str, Any], channels: list[str], limits: Limits, log: Path
+) -> Run:
+    """Set up the run for a training's request or job document, whose inputs are in `layout`. Raises Invalid."""
+    parameters, program = request.get("parameters") or {}, request.get("program") or None
+    named = [name for name in channels if name != CODE and not (name == PACKAGES and layout.has_packages)]
+    write_config(layout, parameters, named)
+    variables = environ(parameters, named, limits, program, code=layout.code.is_dir())
+    run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
+    if layout.code.is_dir() and request.get("contract", 1) > 1 and run.command[0] == "python":
+        writable = tuple(replace(one, writable=True) if one.host == layout.code else one for one in run.mounts)
+        return _launched(replace(run, mounts=writable), layout, "source", program or DEFAULT_PROGRAM)
+    return with_packages(run, layout)
+
+
+def with_packages(run: Run, layout: Layout) -> Run:
+    """A run that first installs the job's packages, if it has any. Raises Invalid for an image."""
+    if not layout.has_packages:
+        return run
+    if run.environment.reference.startswith("oci:"):
+        raise Invalid(f"an oci: image must contain its packages: use a uv: environment, or leave out {PACKAGES}")
+    return _launched(run, layout, *run.command)
+
+
+def _launched(run: Run, layout: Layout, *arguments: str) -> Run:
+    more = [Mount(layout.work / "launcher", _LAUNCHER)]
+    more += [Mount(layout.channel(PACKAGES), install.WHEELS)] if layout.has_packages else []
+    return replace(run, command=("python", "-c", _LAUNCH, *arguments), mounts=(*run.mounts, *more))
 
 
 def write_config(layout: Layout, parameters: Mapping[str, Any], channels: list[str]) -> None:

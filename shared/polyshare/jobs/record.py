@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -39,16 +39,19 @@ class Record:
     wheels: Sequence[Wheel] = ()
     sandbox: str = ""
     gaps: Sequence[str] = ()
+    warnings: Sequence[str] = ()  # for the user; not part of the statement
     finished: Finished | None = None
     log: Path | None = None
 
     def begun(self) -> dict[str, Any]:
         """The data from before the run as JSON, for `resume` in another process."""
-        return {"started": self.started, "sandbox": self.sandbox, "gaps": list(self.gaps)}
+        lists = {"gaps": list(self.gaps), "wheels": list(map(asdict, self.wheels)), "warnings": list(self.warnings)}
+        return {"started": self.started, "sandbox": self.sandbox, **lists}
 
     def resume(self, begun: Mapping[str, Any]) -> None:
         """Restore the data from `begun`."""
         self.started, self.sandbox, self.gaps = float(begun["started"]), begun["sandbox"], begun["gaps"]
+        self.wheels, self.warnings = [Wheel(**one) for one in begun.get("wheels", ())], begun.get("warnings", ())
 
     def statement(self, outputs: Sequence[Entry], *, now: float | None = None) -> dict[str, Any]:
         """The statement about these outputs as JSON. `now` is the end of the run in Unix seconds."""

@@ -13,6 +13,7 @@ from polyshare.domain.metrics import as_field, flatten
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
 from polyshare.jobs.contract import Layout
+from polyshare.jobs.launcher.arguments import WARNING
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
@@ -36,6 +37,12 @@ def metadata(layout: Layout) -> dict[str, Any]:
     with suppress(Invalid):  # the detected framework takes precedence
         fields |= check_fields({"framework": isolated_find.find(layout.model).framework[:100]})
     return fields
+
+
+def warnings(layout: Layout) -> list[str]:
+    """The launcher's warning about unused parameters, if there is one."""
+    text = outputs.read_small(layout.output, WARNING, 500)
+    return [printable(text.decode(errors="replace"))] if text else []
 
 
 def failure(layout: Layout) -> str:

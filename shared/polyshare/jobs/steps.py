@@ -13,9 +13,8 @@ from typing import Any
 import httpx
 
 from polyshare.domain.manifest import Entry, Manifest
-from polyshare.errors import Invalid, PolyshareError, Unavailable
-from polyshare.jobs import contract, outputs, results, sizing, transfer
-from polyshare.jobs.channels import CODE
+from polyshare.errors import Invalid, PolyshareError, Unavailable, printable
+from polyshare.jobs import contract, outputs, packages, results, sizing, transfer
 from polyshare.jobs.ingest import ingest
 from polyshare.jobs.job import Job
 from polyshare.jobs.record import Record
@@ -202,19 +201,14 @@ class _Attempt:
         """Prepare the environment and the inputs of a training."""
         prepared = self._prepare(self._record.environment)
         self._layout.make()
-        channels = self._fetch()
-        parameters = self._record.parameters
-        named = [name for name in channels if name != CODE]
-        contract.write_config(self._layout, parameters, named)
-        program = self._record.program or None
-        command = contract.command(prepared, self._layout, program)
-        code = self._layout.code.is_dir()
-        environ = contract.environ(parameters, named, self._limits, program, code=code)
-        mounts = contract.mounts(self._layout, named)
-        run = Run(prepared, command, mounts, environ, self._limits, self._log, self._place.cores_for(self._limits.cpus))
+        run = contract.training(prepared, self._layout, self._document, self._fetch(), self._limits, self._log)
+        run = replace(run, cores=self._place.cores_for(self._limits.cpus))
+        self._record.wheels = packages.installed(prepared, self._layout)
+        if not self._layout.has_packages:
+            self._record.warnings = packages.not_installed(self._layout.code, prepared.reference)
         if self._place.gpus:
             devices, more = gpus.with_shared(self._place.gpus), gpus.environ()
-            run = replace(run, devices=devices, mounts=(*mounts, *gpus.mounts()), environ=environ | more)
+            run = replace(run, devices=devices, mounts=(*run.mounts, *gpus.mounts()), environ={**run.environ, **more})
         return Fetched(run, self._document, self._record.begun())
 
     def resume(self, begun: Mapping[str, Any], finished: Finished, machine: Mapping[str, str]) -> dict[str, Any]:
@@ -240,12 +234,16 @@ class _Attempt:
         if finished.status != "done":
             finished = sizing.with_advice(finished, self._document, self._limits)
             reason = results.failure(self._layout) if finished.status == "failed" else ""
-            return self.failure(f"the training failed: {reason or finished.reason}", report)
+            reason = "; ".join([reason or finished.reason, *self._record.warnings])
+            return self.failure(f"the training failed: {reason}", report)
         try:
             entries = self._publish(self._layout.model, "the training wrote no file to /opt/ml/model")
         except Invalid as error:
             return self.failure(f"the training failed: {error.message}", report)
-        return self._completion("trained", entries, results.metadata(self._layout), report=report)
+        metadata = results.metadata(self._layout)
+        if warnings := [*self._record.warnings, *results.warnings(self._layout)]:
+            metadata["warnings"] = printable("; ".join(warnings))
+        return self._completion("trained", entries, metadata, report=report)
 
     def _translate(self) -> dict[str, Any]:
         from polyshare.translation import isolated_find, pipeline
@@ -273,10 +271,13 @@ class _Attempt:
                     f"register the model with framework={model}"
                 )
             prepared = self._ready(named)
-            wheels.update({f"{w.name}=={w.version}": w for w in prepared.wheels})
+            used = packages.installed(prepared, self._layout) if named == self._record.environment else prepared.wheels
+            wheels.update({f"{w.name}=={w.version}": w for w in used})
             return prepared
 
         def execute(run: Run, ended: Callable[[], bool] = never) -> Finished:
+            if run.environment.reference == self._record.environment:  # never the gate, which judges the others
+                run = contract.with_packages(run, self._layout)
             finished = self._execute(sandbox, replace(run, cores=self._place.cores_for(TRANSLATION_RUNS)), ended)
             return sizing.with_advice(finished, self._document, self._limits)
 

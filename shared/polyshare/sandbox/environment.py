@@ -87,6 +87,21 @@ def names() -> list[str]:
     return sorted(lock.parent.name.removeprefix("trainer-") for lock in _root().glob(f"*/{LOCK}"))
 
 
+def versions(reference: str) -> dict[str, str]:
+    """The packages of a `uv:` environment for this Python and machine. Raises NotFound for one of another release."""
+    from packaging.markers import Marker
+
+    lock = (environment_folder(_parts(resolve(reference))[1]) / LOCK).read_text("utf-8")
+    pins = re.findall(r"^([\w.-]+)==(\S+)(?: ; ([^\\\n]+))?", lock, re.MULTILINE)
+    return {name: version for name, version, marker in pins if not marker or Marker(marker.strip()).evaluate()}
+
+
+def omitted(reference: str) -> list[str]:
+    """The requirements of its packages that a `uv:` environment leaves out on purpose."""
+    file = environment_folder(_parts(resolve(reference))[1]) / "overrides.txt"
+    return re.findall(r"^([\w.-]+) ;", file.read_text("utf-8"), re.MULTILINE) if file.is_file() else []
+
+
 def programs(folder: Path) -> dict[str, Path]:
     """The programs of an environment by file name: those in `folder`, and those that its programs.txt lists.
 

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
-import hashlib
 import json
 import os
 import platform
-import re
 import shutil
 import signal
 import subprocess
@@ -17,10 +15,11 @@ import sysconfig
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
+from dataclasses import asdict
 from pathlib import Path
 
 from polyshare.errors import Unavailable
-from polyshare.sandbox.run import ignore_log
+from polyshare.sandbox.run import Wheel, ignore_log
 
 LOCK = "requirements.txt"
 WHEELS = "wheels.json"  # written last: a folder that has it is complete
@@ -123,20 +122,5 @@ def _uv(arguments: list[str], progress: Callable[[str], None] = ignore_log) -> N
 
 
 def _wheels(packages: Path) -> list[dict[str, str]]:
-    """Name, version and hash of each installed wheel.
-
-    The hash covers the rows of RECORD, except those that the installer adds or rewrites, so a wheel has the same hash
-    on every machine (packaging.python.org: Recording installed projects).
-    """
-    wheels = []
-    for info in packages.glob("*.dist-info"):
-        name, _, version = info.name.removesuffix(".dist-info").partition("-")
-        rows = (info / "RECORD").read_text(encoding="utf-8").splitlines()
-        added = ("RECORD", "INSTALLER", "REQUESTED", "direct_url.json", "uv_cache.json")
-        own = {f"{info.name}/{file}" for file in added}
-        kept = sorted(
-            row for row in rows if not row.startswith("../") and ".pyc," not in row and row.split(",")[0] not in own
-        )
-        digest = hashlib.sha256("\n".join(kept).encode()).hexdigest()
-        wheels.append({"name": re.sub(r"[-_.]+", "-", name).lower(), "version": version, "sha256": digest})
+    wheels = (asdict(Wheel.of(info, Wheel.own_rows(info))) for info in packages.glob("*.dist-info"))
     return sorted(wheels, key=lambda wheel: wheel["name"])

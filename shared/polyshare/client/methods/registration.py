@@ -13,6 +13,7 @@ from polyshare.client.methods.reading import Reading
 from polyshare.domain.assets import Visibility
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Invalid, Misconfigured
+from polyshare.jobs.channels import PACKAGES
 from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
@@ -126,6 +127,7 @@ class Registration(Reading):
         like: str | None = None,
         source: str | PathLike[str] | None = None,
         program: str | None = None,
+        requirements: str | PathLike[str] | None = None,
         parameters: Mapping[str, Any] | None = None,
         name: str | None = None,
         organisation: str | None = None,
@@ -153,21 +155,24 @@ class Registration(Reading):
             dataset: A dataset for the channels `train` and `test`.
             inputs: Datasets, and models to start from, by channel: `{"base": "acme/reader@2"}`.
             image: The environment: `uv:NAME` or `oci:IMAGE`.
-            like: A trained model whose name, inputs, image, code, parameters and limits are the defaults.
+            like: A trained model whose name, inputs, image, code, packages, parameters and limits are the defaults.
             source: A folder with your training code. Default: the image's own trainer.
             program: The file in `source` to run. Default: `train.py`.
+            requirements: A file with packages to install. Raises Invalid if they can't be resolved.
+                Default: `requirements.txt` in `source`, with a warning instead.
             parameters: Hyperparameters. A list or tuple becomes JSON text.
             cpus: The number of cores. It can change the model's bytes.
             gpus: The number of whole GPUs.
             gpu_type: One of the operator's GPU types. Default: the first.
             translate: Translate the trained model to ONNX.
         """
-        progress = progress or default_progress()
-        sources: list[Source] = []
-        if source is not None:
-            from polyshare.transport import folder
+        from polyshare.client.packages import training
+        from polyshare.transport import folder
 
-            sources = folder.hash_sources(Path(source), progress)
+        progress = progress or default_progress()
+        listed = training.find(requirements, source, inputs or {}, progress)
+        sources = [] if source is None else folder.hash_sources(Path(source), progress)
+        sources = training.without_passwords(sources, listed, progress)
         given: dict[str, Any] = {
             "image": image,
             "source": _files(sources),
@@ -179,8 +184,6 @@ class Registration(Reading):
             "gpus": gpus,
             "gpu_type": gpu_type,
         }
-        if dataset is not None or inputs:
-            given |= {"dataset": dataset, "inputs": dict(inputs or {})}
         known: dict[str, Any] = {"parameters": {}}
         source_root = None
         if like is not None:
@@ -193,6 +196,10 @@ class Registration(Reading):
             if visibility is None and self.status(document.id).visibility == Visibility.PRIVATE:
                 visibility = Visibility.PRIVATE
         known |= {field: value for field, value in given.items() if value not in (None, [])}
+        channels = known.get("inputs", {})
+        if dataset is not None or set(inputs or ()) - {PACKAGES}:  # other data, but the same packages
+            known["dataset"], channels = dataset, {name: channels[name] for name in channels.keys() & {PACKAGES}}
+        known["inputs"] = {**channels, **(inputs or {})}
         if "image" not in known:
             raise Invalid("a training needs an image, such as uv:sklearn")
         owner, short = self._owner(name, organisation)
@@ -205,6 +212,8 @@ class Registration(Reading):
             allow_revoked=allow_revoked,
             translate=translate,
         )
+        if listed is not None:
+            training.add_packages(self, request, listed, progress, required=bool(requirements), signed=bool(sign))
         if sign is not None:
             from polyshare.client.auth.signing import pin_training
 

@@ -17,7 +17,6 @@ from polyshare.jobs.channels import channel_files
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Run
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH
 from polyshare.verify.document import DOCUMENT, files_of
 
@@ -80,7 +79,7 @@ def _fetch(client: Client, document: AssetDocument, layout: contract.Layout, fol
     for number, (role, address) in enumerate(zip(own.roles, own.parents, strict=True)):
         parent = known.get(address)
         if parent is None or parent.id is None:
-            raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}")
+            raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: ask its owner to share it")
         client.fetch(parent.id, folder / str(number))
         yield from _place(folder / str(number), role, layout)
     if document.source:
@@ -108,20 +107,10 @@ def _run(
     say: Callable[[str], None],
 ) -> None:
     """Run the training. Raises Conflict if it fails."""
-    reference, parameters, program = request["environment"], request["parameters"], request["program"] or None
+    reference = request["environment"]
     try:
         prepared, sandbox = prepare(reference, cache, say), choose(reference)
-        contract.write_config(layout, parameters, channels)
-        code = layout.code.is_dir()
-        run = Run(
-            prepared,
-            contract.command(prepared, layout, program),
-            contract.mounts(layout, channels),
-            contract.environ(parameters, channels, limits, program, code=code),
-            limits,
-            layout.work / "run.log",
-        )
-        finished = sandbox.run(run)
+        finished = sandbox.run(contract.training(prepared, layout, request, channels, limits, layout.work / "run.log"))
     except (KeyError, TypeError) as error:
         raise Invalid(f"the training's request is malformed: {error!r}") from error
     if finished.status != "done":

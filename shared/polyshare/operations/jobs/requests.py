@@ -57,6 +57,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         deadline=row.deadline or 0.0,
         environment=request.get("environment"),
         program=request.get("program"),
+        contract=request.get("contract", 1),
         parameters=request.get("parameters", {}),
         limits=request.get("limits", {}),
         estimates=estimates,

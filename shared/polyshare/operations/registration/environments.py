@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import platform
+
 import sqlalchemy as sa
 
+from polyshare.api import Environment
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
-from polyshare.errors import NotFound
+from polyshare.errors import Invalid, NotFound
 
 
 def pin(ports: Ports, caller: Caller, image: str) -> str:
@@ -28,3 +31,15 @@ def pin(ports: Ports, caller: Caller, image: str) -> str:
             if "@sha256:" not in image or connection.execute(used.limit(1)).first() is None:
                 raise
         return image
+
+
+def describe(image: str) -> Environment:
+    """Raises Invalid or NotFound. Jobs have the platform of the functions: the same machine, or the same base image."""
+    from polyshare.sandbox.environment import omitted, versions
+
+    if not image.startswith("uv:"):
+        raise Invalid("only uv: environments take packages: set image to one, such as uv:sklearn")
+    glibc = int((platform.libc_ver()[1] or "2.28").split(".")[1])
+    known = max((minor for minor in (28, *range(31, 41)) if minor <= glibc), default=17)  # to uv
+    target = f"{platform.machine()}-manylinux_2_{known}"
+    return Environment(platform.python_version(), target, versions(image), omitted(image))

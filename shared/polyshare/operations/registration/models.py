@@ -16,6 +16,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict, Invalid, PolyshareError
+from polyshare.jobs.channels import PACKAGES
+from polyshare.jobs.contract import REVISION
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
     Declaration,
@@ -47,6 +49,7 @@ def register_model(
         "schema": "polyshare/training/1",
         "environment": environment,
         "program": body.program if source.entries else None,
+        **({"contract": REVISION} if source.entries else {}),
         "parameters": parameters,
         "inputs": {channel: commitment_of(parent) for channel, parent in linked.items()},
         "limits": limits,
@@ -84,7 +87,7 @@ def _inputs(connection: sa.Connection, caller: Caller, body: RegisterModel, now:
     reserved = {"dataset", "model", "code"} & body.inputs.keys()
     if reserved:
         raise Invalid(f"the channel {reserved.pop()!r} is reserved: choose another name, such as train or base")
-    if body.dataset is None and not body.inputs:
+    if body.dataset is None and not body.inputs.keys() - {PACKAGES}:
         raise Invalid("a training needs a dataset or other inputs")
     if body.dataset is not None and {"train", "test"} & body.inputs.keys():
         raise Invalid("the dataset has the channels train and test: pass it as the input train instead")

@@ -1,0 +1,83 @@
+"""Registers resolved requirements as a dataset: a lock, and the wheels that the environment lacks."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from polyshare.api import AssetDocument, Environment
+from polyshare.client.packages import wheels
+from polyshare.client.packages.resolve import Resolver, Unresolvable
+from polyshare.domain.assets import Visibility
+from polyshare.errors import Mismatch, NotFound
+from polyshare.jobs.launcher.install import LOCK
+from polyshare.jobs.requirements import Lock
+from polyshare.transport.folder import hash_sources, manifest_of
+from polyshare.transport.progress import Progress, Silent
+
+if TYPE_CHECKING:
+    from polyshare.client.methods.registration import Registration
+
+
+def register_packages(
+    client: Registration,
+    lines: Sequence[str],
+    image: str,
+    *,
+    organisation: str | None = None,
+    visibility: Visibility = Visibility.PRIVATE,
+    base: Path = Path(),
+    document_of: Callable[[str], AssetDocument] | None = None,
+    progress: Progress | None = None,
+) -> str | None:
+    """The id of a dataset with these requirements for `image`, or None if the environment meets them all.
+
+    An equal dataset is reused. Paths in `lines` are relative to `base`. Raises Unresolvable.
+    """
+    progress, organisation = progress or Silent(), organisation or client.profile.organisation
+    environment = _environment(client, image)
+    with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
+        installed, folder = Path(name, "installed"), Path(name, "packages")
+        folder.mkdir()
+        provided = Resolver(lines, environment, base, Path(name)).install(installed, progress.note)
+        with ThreadPoolExecutor(4) as pool:
+            packed = tuple(pool.map(lambda info: wheels.pack(info, folder), sorted(installed.glob("*.dist-info"))))
+        if not packed:
+            return None
+        lock = Lock(environment.python.rpartition(".")[0], environment.platform.partition("-")[0], provided, packed)
+        (folder / LOCK).write_bytes(msgspec.json.format(msgspec.json.encode(lock)))
+        description = f"packages for {image.partition('@')[0]}: " + ", ".join(f"{w.name} {w.version}" for w in packed)
+        progress.note(description)
+        manifest = manifest_of(hash_sources(folder, Silent()))
+
+        def is_equal(asset: str) -> bool:
+            content = (document_of or client.document)(asset).content
+            return content is not None and content.root == manifest.content_root.hex()
+
+        sha256 = next(entry.digest.sha256.hex() for entry in manifest.entries if entry.path == LOCK)
+        for one in client.list(kind="dataset", organisation=organisation, sha256=sha256).assets:
+            is_usable = one.state == "registered" and not one.revoked and not one.erased
+            if is_usable and one.visibility == visibility and is_equal(one.id):
+                return one.id
+        fields = {"description": description[:1000]}
+        added = client.add_dataset(
+            folder, organisation=organisation, metadata=fields, visibility=visibility, progress=progress
+        )
+        if not is_equal(added.id):
+            raise Mismatch(f"the registry has other packages under {added.id} than it received")
+        return added.id
+
+
+def _environment(client: Registration, image: str) -> Environment:
+    if image.startswith("oci:"):
+        raise Unresolvable("an oci: image must contain its packages: add them to it, or use a uv: environment")
+    try:
+        return client._endpoint.call("GET", "register_model", "/environment", Environment, query={"image": image})
+    except NotFound as error:
+        reason = error.message if "uv:" in error.message else "this registry can't install packages: upgrade it"
+        raise Unresolvable(reason) from error

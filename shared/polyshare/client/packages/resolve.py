@@ -1,0 +1,115 @@
+"""Resolves and downloads requirements with uv, for the platform of a job. No package's code runs here."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import sysconfig
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from polyshare.api import Environment
+from polyshare.errors import Invalid
+from polyshare.jobs.requirements import without_passwords
+
+_SECONDS = 1800
+_LARGE = ("torch", "tensorflow", "jaxlib")  # an older version of their dependents is better than replacing these
+_NEEDS_BUILD = re.compile(r"-e|--editable|--no-binary|(.*@\s*)?(git|hg|svn|bzr)\+")
+_BUILD_IT = "Only wheels are installed: build one with `pip wheel --no-deps -w wheels …`, and list its path instead"
+
+
+class Unresolvable(Invalid):
+    """The requirements can't be installed in this environment."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Pin:
+    line: str  # name==version, or name @ URL
+    required_by: frozenset[str]  # packages, and "-r FILE"
+
+
+@dataclass(frozen=True, slots=True)
+class Resolver:
+    """Paths in `lines` are relative to `base`. `work` is a temporary folder."""
+
+    lines: Sequence[str]
+    environment: Environment
+    base: Path
+    work: Path
+
+    def install(self, target: Path, note: Callable[[str], None]) -> dict[str, str]:
+        """Install the packages that the environment lacks in `target`. Returns the versions of the others."""
+        if line := next(filter(_NEEDS_BUILD.match, self.lines), None):
+            raise Unresolvable(f"{without_passwords(line)} needs a build. {_BUILD_IT}")
+        has = self.environment.packages
+        wanted = self._file("wanted", self.lines)
+        inputs = [wanted, "-c", self._file("large", (f"{name}=={has[name]}" for name in _LARGE if name in has))]
+        try:
+            pins = own = self._compile(inputs)
+        except Unresolvable:
+            inputs = [wanted]
+            pins = own = self._compile(inputs)
+        if replaced := [name for name in own if name in has and not self._is_provided(name, own[name])]:
+            bounds = [own[name].line for name in own if name not in has]
+            if any(pin.line.startswith("numpy==1.") for pin in own.values()):
+                bounds.append("pyarrow<22")  # the newest ones need numpy 2, and don't declare it
+            try:  # an older numpy needs an older pandas too
+                pins = self._compile([*inputs, self._file("environment", has), "-c", self._file("bounds", bounds)])
+            except Unresolvable:
+                note(f"warning: other packages of the environment may not work with this {', '.join(replaced)}")
+        provided = [name for name, pin in pins.items() if self._is_provided(name, pin)]
+        if missing := [pin.line for name, pin in pins.items() if name not in provided]:
+            files = "-r", wanted, "-r", self._file("missing", missing), "--excludes", self._file("provided", provided)
+            self._uv("install", *files, "--no-deps", "--target", str(target))  # `wanted` has indexes and hashes
+        return {name: has[name] for name in provided if name in own}
+
+    def _is_provided(self, name: str, pin: _Pin) -> bool:
+        public, plus, build = pin.line.partition("+")  # PyTorch's index has 2.13.0+cpu
+        is_chosen = plus and any(plus + build in line for line in self.lines)
+        return public == f"{name}=={self.environment.packages.get(name)}" and not is_chosen
+
+    def _compile(self, inputs: Sequence[str]) -> dict[str, _Pin]:
+        has = self.environment.packages
+        output = self._file("pins", (f"{name}=={version}" for name, version in has.items()))  # uv prefers these
+        self._uv("compile", *inputs, "-o", output, "--no-header", "--annotation-style", "line")
+        pins = {}
+        for line in Path(output).read_text("utf-8").splitlines():
+            pin, _, via = line.partition(" # via ")
+            if pin and not pin.startswith(("-", "#")):
+                name = re.split("==| @ ", pin)[0].strip()
+                if name.endswith(".whl"):  # a bare path
+                    name = re.sub("[_.]+", "-", Path(name).name.partition("-")[0]).lower()
+                pins[name] = _Pin(pin.strip(), frozenset(one for one in via.split(", ") if not one.startswith("-c ")))
+        unused = {name for name in self.environment.omitted if name in pins and pins[name].required_by <= has.keys()}
+        while more := {name for name, pin in pins.items() if pin.required_by <= unused} - unused:
+            unused |= more
+        return {name: pin for name, pin in pins.items() if name not in unused}
+
+    def _file(self, name: str, lines: Iterable[str]) -> str:
+        path = self.work / f"{name}.txt"
+        path.write_text("".join(f"{line}\n" for line in lines), "utf-8")
+        return str(path)
+
+    def _uv(self, *arguments: str) -> None:
+        uv = shutil.which("uv", path=sysconfig.get_path("scripts")) or shutil.which("uv")
+        if uv is None:
+            raise Unresolvable("uv is not installed: run pip install uv")
+        target = self.environment
+        command = [uv, "pip", *arguments, "--quiet", "--color=never", "--only-binary=:all:", "--python", sys.executable]
+        command += [f"--python-version={target.python}", f"--python-platform={target.platform}"]
+        # As pip does: use the machine's certificates, and the next index if the first has no fitting version.
+        environ = {"UV_SYSTEM_CERTS": "1", "UV_INDEX_STRATEGY": "unsafe-first-match", **os.environ}
+        try:
+            subprocess.run(command, cwd=self.base, env=environ, capture_output=True, timeout=_SECONDS, check=True)
+        except subprocess.TimeoutExpired as error:
+            raise Unresolvable(f"uv took over {_SECONDS} s: is the package index slow?") from error
+        except subprocess.CalledProcessError as error:
+            text = " ".join(without_passwords(error.stderr.decode(errors="replace")).split()).removeprefix("error: ")
+            text = text.replace(f" in `{self.work / 'wanted.txt'}`", "")
+            advice = f". {_BUILD_IT}" if re.search("building.* is disabled", text, re.IGNORECASE) else ""
+            text = text.partition(" hint: Wheels are required")[0][:1500].rstrip(".")
+            raise Unresolvable(f"for Python {target.python} on Linux, uv says: {text}{advice}") from error

@@ -1,0 +1,104 @@
+"""The requirements file of a training."""
+
+from __future__ import annotations
+
+import re
+import tempfile
+import warnings
+from collections.abc import Collection
+from contextlib import suppress
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from polyshare.api import RegisterModel
+from polyshare.client.packages.register import register_packages
+from polyshare.domain.assets import Visibility
+from polyshare.errors import Invalid
+from polyshare.jobs import requirements
+from polyshare.jobs.channels import PACKAGES
+from polyshare.transport.folder import Source
+from polyshare.transport.hashing import hash_file
+from polyshare.transport.progress import Progress, Silent
+
+if TYPE_CHECKING:
+    from polyshare.client.methods.registration import Registration
+
+_REQUIREMENTS = re.compile(r".*(requirements|constraints).*\.(txt|in)", re.IGNORECASE)
+
+
+def find(
+    chosen: str | PathLike[str] | None, source: str | PathLike[str] | None, inputs: Collection[str], progress: Progress
+) -> Path | None:
+    """The file to resolve: the chosen one, else that of the source, unless packages are among the inputs."""
+    if chosen is not None:
+        return Path(chosen)
+    if source is None or PACKAGES in inputs:
+        return None
+    if (file := Path(source, requirements.FILE)).is_file():
+        return file
+    nearby = Path(source).rglob("[Rr]equirements.txt") if Path(source).is_dir() else [file.parent.with_name(file.name)]
+    if other := next((path for path in nearby if path.is_file() and "site-packages" not in path.parts), None):
+        progress.note(f"{other} is not used: to install it, add --requirements {other}")
+    return None
+
+
+def add_packages(
+    client: Registration, request: RegisterModel, file: Path, progress: Progress, *, required: bool, signed: bool
+) -> None:
+    """Make the packages of a requirements file an input of the request. Raises Invalid only if they are `required`."""
+    progress.note(f"resolving {file}")
+    try:
+        found = requirements.read(file)
+        for note in found.notes:
+            progress.note(note)
+        packages = register_packages(
+            client,
+            found.lines,
+            request.image,
+            organisation=request.organisation,
+            visibility=request.visibility or _default_visibility(client, request),
+            base=file.parent,
+            document_of=client.checked_document if signed else None,
+            progress=progress,
+        )
+    except Invalid as error:
+        if required:
+            raise Invalid(f"{file} can't be installed: {error.message}") from error
+        instead = "with the earlier model's packages" if PACKAGES in request.inputs else "without it"
+        warning = f"{file} can't be installed, so the training runs {instead}: {error.message}"
+        progress.note(f"warning: {warning}")
+        if isinstance(progress, Silent):
+            warnings.warn(warning, stacklevel=3)
+        return
+    request.inputs.pop(PACKAGES, None)
+    if packages is not None:
+        request.inputs[PACKAGES] = packages
+
+
+def without_passwords(sources: list[Source], file: Path | None, progress: Progress) -> list[Source]:
+    """The source with clean copies of requirements files that have passwords in URLs."""
+    included = [file.resolve()] if file else []
+    with suppress(Invalid):
+        included = requirements.read(file).files if file else []
+
+    def clean(source: Source) -> Source:
+        if not _REQUIREMENTS.fullmatch(source.path) and Path(source.file).resolve() not in included:
+            return source
+        text = requirements.text_of(source.read())
+        if (cleaned := requirements.without_passwords(text)) == text:
+            return source
+        progress.note(f"{source.path} is registered without the passwords in its URLs")
+        folder = tempfile.TemporaryDirectory(prefix="polyshare-")
+        copy = Path(folder.name, requirements.FILE)
+        copy.write_bytes(cleaned.encode())
+        return Source(source.path, str(copy), hash_file(copy), folder=folder)
+
+    return [clean(source) for source in sources]
+
+
+def _default_visibility(client: Registration, request: RegisterModel) -> Visibility:
+    """Never wider than the registry's default for the model."""
+    versions = client.list(organisation=request.organisation, name=request.name).assets if request.name else []
+    is_private = any(version.visibility == Visibility.PRIVATE for version in versions)
+    return Visibility.PRIVATE if is_private else Visibility.ORGANISATION

@@ -1,0 +1,70 @@
+"""Installs a job's own packages in front of those of its environment."""
+
+from __future__ import annotations
+
+import json
+import os
+import platform
+import sys
+import zipfile
+from collections.abc import Sequence
+from importlib import metadata
+from pathlib import Path
+
+WHEELS = "/opt/polyshare/packages"  # in the sandbox
+LOCK = "polyshare-packages.json"  # see jobs.requirements.Lock
+
+
+def set_up(folder: Path, importable: Sequence[Path]) -> None:
+    """Install the packages and all commands in `folder`, and set the variables that lead later processes there."""
+    (folder / "bin").mkdir(parents=True)
+    if Path(WHEELS).is_dir():
+        _check_environment()
+        for wheel in sorted(Path(WHEELS).glob("*.whl")):
+            _unpack(wheel, folder)
+    _write_commands(folder)
+    last = [str(path) for path in importable if path.is_dir()]
+    # Python does not read the .pth files of PYTHONPATH.
+    (folder / "sitecustomize.py").write_text(f"import site, sys\nsite.addsitedir({str(folder)!r})\nsys.path += {last}")
+    for name, first in ("PYTHONPATH", folder), ("PATH", f"{folder}/bin:{Path(sys.executable).parent}"):
+        os.environ[name] = f"{first}:{os.environ.get(name, '')}".rstrip(":")
+
+
+def _check_environment() -> None:
+    lock = json.loads(Path(WHEELS, LOCK).read_bytes())
+    compared = [
+        ("Python", lock["python"], ".".join(platform.python_version_tuple()[:2])),
+        ("Linux on", lock["architecture"], platform.machine()),
+    ]
+    is_training = "SM_MODEL_DIR" in os.environ  # a translation can use a training's packages, and needs only some
+    for name, version in lock["provided"].items() if is_training else ():
+        compared.append((name, version, next((one.version for one in metadata.distributions(name=name)), "none")))
+    for name, wanted, found in compared:
+        if wanted != found:
+            sys.exit(
+                f"the packages were resolved for {name} {wanted}, but this environment has {found}: "
+                "resolve them again with --requirements FILE"
+            )
+
+
+def _unpack(wheel: Path, folder: Path) -> None:
+    with zipfile.ZipFile(wheel) as archive:
+        for name in archive.namelist():
+            if name.partition("/")[0].removesuffix(".py") in sys.stdlib_module_names:
+                continue  # an old backport, such as dataclasses, would hide the standard library
+            file = Path(archive.extract(name, folder))
+            file.chmod(0o755)
+            if name.startswith("bin/") and (script := file.read_bytes()).startswith(b"#!python"):
+                file.write_bytes(script.replace(b"python", os.fsencode(sys.executable), 1))
+
+
+def _write_commands(folder: Path) -> None:
+    """Also those of the environment, such as torchrun: its own scripts name an interpreter outside the sandbox."""
+    for package in reversed(list(metadata.distributions(path=[str(folder), *sys.path]))):
+        for entry in package.entry_points.select(group="console_scripts"):
+            script = folder / "bin" / entry.name
+            script.write_text(
+                f"#!{sys.executable}\nimport pkgutil, sys\nif __name__ == '__main__':\n"
+                f"    sys.exit(pkgutil.resolve_name('{entry.module}:{entry.attr}')())\n"
+            )
+            script.chmod(0o755)

@@ -1,0 +1,63 @@
+"""A job's own packages: a dataset of wheels with a lock, in the channel PACKAGES. `client.packages` makes it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from polyshare.domain import decoding
+from polyshare.errors import Invalid, NotFound
+from polyshare.jobs import outputs, requirements
+from polyshare.jobs.channels import PACKAGES
+from polyshare.jobs.contract import Layout
+from polyshare.jobs.launcher.install import LOCK
+from polyshare.sandbox import environment
+from polyshare.sandbox.run import Prepared, Wheel
+
+
+def installed(prepared: Prepared, layout: Layout) -> tuple[Wheel, ...]:
+    """The wheels of a run: those in the lock of the job's packages, and the environment's others. Raises Invalid."""
+    data = outputs.read_small(layout.channel(PACKAGES), LOCK, 1024**2)
+    try:
+        own = () if data is None else decoding.decode(data, requirements.Lock).wheels
+    except (msgspec.MsgspecError, UnicodeError) as error:
+        raise Invalid(f"{LOCK} of the packages can't be read: {error}") from error
+    by_name = {wheel.name: wheel for wheel in (*prepared.wheels, *own)}
+    return tuple(by_name[name] for name in sorted(by_name))
+
+
+def not_installed(code: Path, reference: str) -> list[str]:
+    """For a job without packages: a warning if its source requires more than its environment is known to have."""
+    data = outputs.read_small(code, requirements.FILE, 1024**2)
+    if data is None:
+        return []
+    if reference.startswith("oci:"):
+        return [f"{requirements.FILE} was not installed: an oci: image must contain its packages"]
+    versions = {}
+    with suppress(NotFound):
+        versions = environment.versions(reference)
+    try:
+        lines = requirements.read(code / requirements.FILE, inside=code).lines
+    except Invalid:
+        lines = requirements.lines_of(data)
+    unmet = requirements.without_passwords(", ".join(line for line in lines if not _is_met(line, versions)))
+    advice = "to install it, use polyshare model add --requirements FILE"
+    return [f"{requirements.FILE} was not installed ({unmet[:300]}): {advice}"] if unmet else []
+
+
+def _is_met(line: str, versions: Mapping[str, str]) -> bool:
+    from packaging.requirements import Requirement
+    from packaging.utils import canonicalize_name
+
+    try:
+        wanted = Requirement(line.partition(" --hash")[0].strip())
+        if wanted.marker and not wanted.marker.evaluate():
+            return True
+    except (ValueError, KeyError):
+        return line.startswith("-") and not re.match("-r|--requirement|-e|--editable", line)
+    version = versions.get(canonicalize_name(wanted.name))
+    return version is not None and not wanted.url and version in wanted.specifier

@@ -1,0 +1,82 @@
+"""A user's own training code and packages on a running stack."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.support import wheels
+from tests.support.machine import Machine
+
+pytestmark = pytest.mark.slow
+SAVE = "import os, subprocess\ndef save(*values): print(*values, file=open('/opt/ml/model/seen', 'w'))\n"
+
+
+@pytest.fixture
+def code(tmp_path: Path) -> Path:
+    (tmp_path / "code").mkdir()
+    return tmp_path / "code"
+
+
+@pytest.fixture
+def add(stack: Machine, code: Path, tmp_path: Path) -> tuple[str, ...]:
+    (tmp_path / "rows.csv").write_text("a,b\n1,2\n")
+    dataset = stack.json("dataset", "add", str(tmp_path / "rows.csv"))["id"]
+    return "model", "add", "--dataset", dataset, "--no-translate", "--follow", "--image=uv:sklearn", f"--source={code}"
+
+
+@pytest.fixture
+def sign(tmp_path: Path) -> str:
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "key"], check=True)
+    return f"--sign={tmp_path / 'key'}"
+
+
+def seen(stack: Machine, model: str) -> list[str]:
+    stack.polyshare("fetch", model, "-o", model)
+    stack.polyshare("verify", model)
+    return (stack.home / model / "seen").read_text().split()
+
+
+def test_packages_are_installed_recorded_and_repeated(
+    stack: Machine, add: tuple[str, ...], code: Path, sign: str
+) -> None:
+    for wheel in ("greeting", "1.0", "joblib"), ("joblib", "0.1"), ("subprocess", "1.0"):
+        wheels.make(code.parent / "wheels", *wheel)
+    text = "--no-index\n# --extra-index-url https://me:s3@cret@127.0.0.1/simple\n-f ../wheels\ngreeting\nsubprocess"
+    (code / "requirements.txt").write_text(text, "utf-16")
+    (code / "train.py").write_text(SAVE + "import joblib; save(joblib.VERSION, subprocess.getoutput('greeting'))")
+    first = stack.json(*add, sign, "--name=greeter", "--visibility=private")["id"]
+    second = stack.json(*add, "--name=greeter")["id"]
+    like = stack.json(*add[:6], "--like", first, sign)["id"]
+    assert seen(stack, first) == seen(stack, like) == ["0.1", "1.0"]
+    stack.polyshare("reproduce", first)
+    with stack.client() as client:
+        documents = [client.document(model) for model in (first, second, like)]
+        (packages,) = {document.lineage[0].parents[1] for document in documents}
+        assert client.status(packages).visibility == "private"
+        assert json.dumps(documents[0].result.run).count('"joblib"') == 1
+        client.fetch(first, code.parent / "source", part="source")
+    assert (code.parent / "source/requirements.txt").read_text() == text.replace("me:s3@cret@", "")
+
+
+def test_unresolvable_requirements_warn_or_fail(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    (code / "requirements.txt").write_text("--no-index\nabsent\nnumpy")
+    (code / "train.py").write_text(SAVE + "save()")
+    done = stack.polyshare(*add)
+    assert "the training runs without it" in done.stderr
+    assert "warning: requirements.txt was not installed (absent)" in done.stdout  # from the job, for any client
+    chosen = f"--requirements={code}/requirements.txt"
+    assert "can't be installed" in stack.polyshare(*add, chosen, expect=1).stderr
+    assert "must contain its packages" in stack.polyshare(*add, chosen, "--image=oci:x", expect=1).stderr
+
+
+def test_source_behaves_as_in_its_folder(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    (code / "helper.sh").write_text("#!/bin/sh\npython -c 'import skops; print(7)' > beside.txt")
+    parser = "import argparse; p = argparse.ArgumentParser(); p.add_argument('--epochs')\n"
+    script = "os.system('./helper.sh'); save(open('beside.txt').read(), p.parse_args().epochs)"
+    (code / "train.py").write_text(SAVE + parser + script)
+    assert "SM_HPS: typo" in stack.polyshare(*add, "--name=folder", "--param=epochs=50", "--param=typo=1").stdout
+    assert seen(stack, "local/folder") == ["7", "50"]

@@ -1,0 +1,73 @@
+"""Requirements files, resolved by the real uv from a folder of wheels."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from polyshare.api import Environment
+from polyshare.client.packages.resolve import Resolver, Unresolvable
+from polyshare.jobs import requirements
+from tests.support import wheels
+
+HAS = {"base": "2.0", "top": "2.0", "torch": "1.0"}
+
+
+def added(folder: Path, text: str, encoding: str = "utf-8") -> str:
+    """The packages that this requirements.txt adds to the environment."""
+    for wheel in (
+        *("base 1.0", "base 2.0", "base 3.0", "top 1.0 base", "top 2.0 base>=2 plots", "plots 1.0 fonts", "fonts 1.0"),
+        *("torch 1.0", "torch 2.0", "audio 1.0 torch==1.0", "audio 2.0 torch==2.0", "own 1.0 base fonts;extra=='more'"),
+    ):
+        wheels.make(folder / "my wheels", *wheel.split())
+    (folder / "more.txt").write_text("own\n-r requirements.txt", "utf-16")
+    (folder / "old.txt").write_text("base<2")
+    (folder / "pyproject.toml").write_text("[project]\ndependencies = ['own']")
+    (folder / "requirements.txt").write_bytes(f"--no-index\n-f my wheels\n{text}".encode(encoding))
+    lines = requirements.read(folder / "requirements.txt").lines
+    environment = Environment("3.12.1", "aarch64-manylinux_2_28", HAS, ["plots"])
+    Resolver(lines, environment, folder, folder).install(folder / "target", pytest.fail)
+    return " ".join(sorted(info.stem for info in folder.glob("target/*.dist-info")))
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("Base >= 1\ntop", ""),
+        ("own[more]", "fonts-1.0 own-1.0"),
+        ("top\nplots", "fonts-1.0 plots-1.0"),
+        ("base==1.0", "base-1.0 top-1.0"),
+        ("own\n-c old.txt", "base-1.0 own-1.0 top-1.0"),
+        ("audio", "audio-1.0"),
+        ("audio==2.0", "audio-2.0 torch-2.0"),
+        ("own; platform_machine == 'aarch64'\nabsent; python_version < '3.12'", "own-1.0"),
+        ("-r more.txt", "own-1.0"),
+        ("-e .", "own-1.0"),
+        ("./my wheels/base-1.0-py3-none-any.whl", "base-1.0 top-1.0"),
+    ],
+)
+def test_only_missing_packages_are_added(tmp_path: Path, text: str, expected: str) -> None:
+    assert added(tmp_path, text) == expected
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
+def test_files_from_windows(tmp_path: Path, encoding: str) -> None:
+    assert added(tmp_path, "# für C:\\\r\nown \\\r\n  ==1.0  # why\r\n", encoding) == "own-1.0"
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("absent", "absent was not found"),
+        ("own @ git+https://me:secret@127.0.0.1/own", "https://127.0.0.1/own needs a build"),
+        ("./project", "pip wheel"),
+        (f"own==1.0 --hash=sha256:{'0' * 64}", "Hash mismatch"),
+    ],
+)
+def test_refusals_run_no_code(tmp_path: Path, line: str, reason: str) -> None:
+    (tmp_path / "project").mkdir()
+    (tmp_path / "project/setup.py").write_text(f"open('{tmp_path}/ran', 'w')")
+    with pytest.raises(Unresolvable, match=reason):
+        added(tmp_path, line)
+    assert not (tmp_path / "ran").exists()
