@@ -18,10 +18,10 @@ def channel_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) ->
     """
     if role != "dataset":
         folder = f"{role}/"
-        has_folder = any(path_of(file).startswith(folder) for file in files)
+        has_folder = role != CODE and any(path_of(file).startswith(folder) for file in files)
         for file in files:
             if not has_folder or path_of(file).startswith(folder):
-                yield role, path_of(file).removeprefix(folder), file
+                yield role, path_of(file).removeprefix(folder if has_folder else ""), file
         return
     others = {path for path in map(path_of, files) if not path.startswith(("train/", "test/"))}
     if others:  # a file in train/ takes precedence over one with the same path outside it

@@ -26,7 +26,7 @@ from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.domain import decoding
 from polyshare.domain.hashing import part_range
-from polyshare.domain.listing import Listed, Listing, write
+from polyshare.domain.listing import Contents, Listed, Listing, write
 from polyshare.domain.manifest import LIST, Entry, pack_path
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
 from polyshare.transport.hashing import sha256_files
@@ -114,7 +114,10 @@ def open_listing(endpoint: Endpoint, document: AssetDocument, part: str = "main"
     for number, sha256 in enumerate(parts, 1):
         get_part(endpoint.connections, signed.url, signed.headers, file, listed.size, number, sha256, LIST)
     listing = Listing.read(file)
-    check_listing(document, listing)
+    if part == "main":
+        check_listing(document, listing)
+    else:  # the root of a source covers the list itself
+        Contents.of(manifest, listing)
     return listing
 
 

@@ -175,7 +175,6 @@ class Registration(Reading):
         sources = training.without_passwords(sources, listed, progress)
         given: dict[str, Any] = {
             "image": image,
-            "source": _files(sources),
             "program": program,
             "seconds": seconds,
             "memory": memory,
@@ -195,7 +194,7 @@ class Registration(Reading):
             name, organisation = name or document.name, organisation or document.organisation
             if visibility is None and self.status(document.id).visibility == Visibility.PRIVATE:
                 visibility = Visibility.PRIVATE
-        known |= {field: value for field, value in given.items() if value not in (None, [])}
+        known |= {field: value for field, value in given.items() if value is not None}
         channels = known.get("inputs", {})
         if dataset is not None or set(inputs or ()) - {PACKAGES}:  # other data, but the same packages
             known["dataset"], channels = dataset, {name: channels[name] for name in channels.keys() & {PACKAGES}}
@@ -212,15 +211,26 @@ class Registration(Reading):
             allow_revoked=allow_revoked,
             translate=translate,
         )
+        if sources and all(file.path != request.program for file in sources):
+            raise Invalid(f"the source has no file {request.program!r}: set program to the file to run")
         if listed is not None:
             training.add_packages(self, request, listed, progress, required=bool(requirements), signed=bool(sign))
-        if sign is not None:
-            from polyshare.client.auth.signing import pin_training
 
-            code = _root(sources).hex() if sources else source_root
-            root = pin_training(self, request, code)
-            request.metadata = _signed("model", owner, short, request.metadata, lambda: root, sign)
-        return self._register("register_model", "/", request, sources, progress)
+        def register(files: list[Source]) -> api.Registered:
+            request.source = _files(files) or request.source
+            if sign is not None:
+                from polyshare.client.auth.signing import pin_training
+
+                root = pin_training(self, request, _root(files).hex() if files else source_root)
+                request.metadata = _signed("model", owner, short, metadata or {}, lambda: root, sign)
+            return self._register("register_model", "/", request, files, progress)
+
+        try:
+            return register(folder.pack(sources))
+        except Invalid as error:
+            if not error.message.startswith("the source has no file"):
+                raise
+        return register(sources)  # an older registry doesn't accept a program in a pack
 
     def _register(
         self, function: str, path: str, request: object, sources: Sequence[Source], progress: Progress

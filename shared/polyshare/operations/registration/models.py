@@ -39,7 +39,7 @@ def register_model(
     """Register a model to train. Raises NotFound for an input, Conflict if one is revoked or not finished."""
     parameters = _parameters(body.parameters)
     source = manifest_of(body.source)
-    if source.entries and body.program not in {entry.path for entry in source.entries}:
+    if source.entries and not source.is_packed and body.program not in {entry.path for entry in source.entries}:
         raise Invalid(f"the source has no file {body.program!r}: set program to the file to run")
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())

@@ -11,6 +11,7 @@ After a crash, `confirm` continues from the stored state; the client or `sweep` 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from hashlib import sha256
 from typing import Any
 
@@ -139,6 +140,8 @@ def freeze(
         _check_reused(connection, asset, {path: key for path, key in reused.items() if not key.startswith(own)})
         if row.request is None and signature.FIELD not in row.fields:  # a signature covers all metadata
             row = msgspec.structs.replace(row, fields={**row.fields, **card.metadata(row.fields)})
+        if row.request is not None:  # a request names the packs of its source, which a verifier finds in the document
+            contents = replace(contents, root=Manifest.of(item.entry for item in stored).content_root)
         frozen = _frozen(connection, ports, row, contents)
         move_asset(connection, asset, State.REGISTERING, fields=row.fields, **frozen)
         write_files(connection, asset, _part_of(row), stored)
