@@ -80,3 +80,25 @@ def test_source_behaves_as_in_its_folder(stack: Machine, add: tuple[str, ...], c
     (code / "train.py").write_text(SAVE + parser + script)
     assert "SM_HPS: typo" in stack.polyshare(*add, "--name=folder", "--param=epochs=50", "--param=typo=1").stdout
     assert seen(stack, "local/folder") == ["7", "50"]
+
+
+def test_many_source_files_travel_in_packs(stack: Machine, add: tuple[str, ...], code: Path, sign: str) -> None:
+    (code / "code").mkdir()  # the name of the source's channel
+    for number in range(300):
+        (code / f"code/{number}.txt").write_text(str(number))
+    (code / "code/large").write_bytes(bytes(2**21))
+    (code / "train.py").write_text(SAVE + "save(len(os.listdir('code')))")
+    first = stack.json(*add, sign)["id"]
+    assert seen(stack, first) == seen(stack, stack.json(*add[:6], "--like", first, sign)["id"]) == ["301"]
+    assert len(json.loads((stack.home / first / "polyshare.json").read_text())["source"]) < 10
+    stack.polyshare("reproduce", first)
+
+
+def test_unusual_output_names_do_not_cost_the_model(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    names = ["log-10:30.txt", "log-10_30.txt", "SEEN", "aux.log", "polyshare.json", "end.", "e\u0301", "\udcff\n", ".x"]
+    script = f"save(1); os.chdir('/opt/ml/model'); os.mkdir('a:b')\nfor n in {[*names, 'a:b/c']}: open(n, 'w')"
+    (code / "train.py").write_text(SAVE + script)
+    assert "warning: renamed" in stack.polyshare(*add, "--name=unusual").stdout
+    assert seen(stack, "local/unusual") == ["1"]
+    assert len(list((stack.home / "local/unusual").iterdir())) == len(names) + 3
+    stack.polyshare("reproduce", "local/unusual")

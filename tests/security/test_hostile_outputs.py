@@ -117,7 +117,11 @@ def test_model_with_hostile_files_is_published_unchanged(name: str, platform: Pl
     assert completion["outcome"] == "trained", completion["reason"]
 
 
-@pytest.mark.parametrize("make", [link, fifo, sparse, not_unicode])
+def test_name_that_is_not_unicode_does_not_lose_the_model(platform: Platform, tmp_path: Path) -> None:
+    assert publish(platform, tmp_path, lambda work: not_unicode(work / "model"))["outcome"] == "trained"
+
+
+@pytest.mark.parametrize("make", [link, fifo, sparse])
 def test_model_with_special_files_fails_once_with_a_reason(
     make: Callable[[Path], None], platform: Platform, tmp_path: Path
 ) -> None:

@@ -5,10 +5,13 @@ Call these functions after all processes of the run have exited. Any other kind 
 
 from __future__ import annotations
 
+import hashlib
 import os
+import re
 import stat
+import unicodedata
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -30,6 +33,7 @@ class Output:
     path: str
     size: int
     identity: tuple[int, int, int]
+    original: str = ""  # the path on disk, if an asset can't have it
 
 
 def collect(folder: Path, *, most_files: int = MOST_FILES, most_bytes: int) -> list[Output]:
@@ -37,7 +41,7 @@ def collect(folder: Path, *, most_files: int = MOST_FILES, most_bytes: int) -> l
     found: list[Output] = []
     fd = os.open(folder, _FOLDER)
     try:
-        _walk(fd, "", 1, found, most_files)
+        _walk(fd, "", "", 1, found, most_files)
     finally:
         os.close(fd)
     size = sum(output.size for output in found)
@@ -47,7 +51,7 @@ def collect(folder: Path, *, most_files: int = MOST_FILES, most_bytes: int) -> l
 
 
 def manifest(folder: Path, outputs: list[Output]) -> Manifest:
-    """Hash outputs. Raises Invalid if one changed, or if two paths differ only in case."""
+    """Hash outputs. Raises Invalid if one changed."""
     entries: list[Entry] = []
     for start in range(0, len(outputs), _BATCH):
         batch = outputs[start : start + _BATCH]
@@ -92,30 +96,53 @@ def read_small(folder: Path, path: str, most: int = 64 * 1024) -> bytes | None:
         os.close(fd)
 
 
-def _walk(fd: int, prefix: str, depth: int, found: list[Output], most_files: int) -> None:
+def _walk(fd: int, prefix: str, published: str, depth: int, found: list[Output], most_files: int) -> None:
     with os.scandir(fd) as entries:
         listed = sorted((entry.name, entry.stat(follow_symlinks=False)) for entry in entries)
+    portable = _portable_paths(published, [name for name, _ in listed])
     for name, status in listed:
-        path = f"{prefix}{name}"
+        path, new = f"{prefix}{name}", portable[name]
         if stat.S_ISDIR(status.st_mode):
             if depth >= DEEPEST:
                 raise Invalid(f"output {path!r} can't be published: folders are nested more than {DEEPEST} deep")
             inner = _opened(name, _FOLDER, fd, path)
             try:
-                _walk(inner, path + "/", depth + 1, found, most_files)
+                _walk(inner, path + "/", new + "/", depth + 1, found, most_files)
             finally:
                 os.close(inner)
             continue
         _check(path, status)
         os.close(_opened(name, _FILE, fd, path))
-        found.append(Output(check_path(path), status.st_size, _identity(status)))
+        found.append(Output(check_path(new), status.st_size, _identity(status), "" if new == path else path))
         if len(found) > most_files:
             raise Invalid(f"there are more than {most_files} output files: pack them in an archive")
 
 
+def _portable_paths(folder: str, names: list[str]) -> dict[str, str]:
+    """A path for each name that is valid and unique on all systems. Valid names stay, in lower case first."""
+    paths, used = dict[str, str](), set[str]()
+    for rename in (str, _without_special_characters, _with_digest):
+        for name in sorted(set(names) - paths.keys(), reverse=True):
+            path = folder + rename(name)
+            folded = unicodedata.normalize("NFD", path).casefold()
+            with suppress(Invalid):
+                if folded not in used:
+                    paths[name] = check_path(path)
+                    used.add(folded)
+    return {name: paths.get(name, folder + name) for name in names}
+
+
+def _without_special_characters(name: str) -> str:
+    return re.sub(r"[^\w .,=+()-]|[. ]$", "_", unicodedata.normalize("NFC", name))
+
+
+def _with_digest(name: str) -> str:
+    return f"{hashlib.sha256(os.fsencode(name)).hexdigest()[:8]}-{_without_special_characters(name)[-60:]}"
+
+
 def _open(folder: Path, output: Output) -> int:
     try:
-        fd = _descend(folder, output.path)
+        fd = _descend(folder, output.original or output.path)
     except OSError as error:
         raise Invalid(f"output {output.path!r} can't be read: {error.strerror}") from error
     status = os.fstat(fd)

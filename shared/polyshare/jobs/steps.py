@@ -375,6 +375,9 @@ class _Attempt:
             raise Invalid(f"the outputs have {size} bytes; the limit is {self._limits.disk_bytes}. {advice}")
         if not found:
             raise Invalid(missing)
+        if renamed := [f"{output.original[:100]!r} to {output.path[:100]!r}" for output in found if output.original]:
+            some = ", ".join(renamed[:3]) + (f" and {len(renamed) - 3} more" if renamed[3:] else "")
+            self._record.warnings = (*self._record.warnings, f"renamed for other systems: {some}")
         entries = list(outputs.manifest(folder, found).entries)
         if self._stopped():
             raise Fenced("the job was cancelled")

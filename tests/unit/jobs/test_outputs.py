@@ -56,18 +56,12 @@ def test_special_files_and_links_are_refused_by_path(tmp_path: Path, make: objec
         outputs.collect(tmp_path, most_bytes=MOST)
 
 
-@pytest.mark.parametrize("name", [b"a\nb", b"\xff\xfe", b"con", b"a:b", b"polyshare.json", "e\u0301".encode()])
-def test_non_portable_file_names_are_refused(tmp_path: Path, name: bytes) -> None:
-    Path(os.fsdecode(os.path.join(os.fsencode(tmp_path), name))).write_text("x")
-    with pytest.raises(Invalid, match="path "):
-        outputs.collect(tmp_path, most_bytes=MOST)
-
-
-def test_names_differing_only_in_case_are_refused(tmp_path: Path) -> None:
-    (tmp_path / "a").write_text("1")
-    (tmp_path / "A").write_text("2")
-    with pytest.raises(Invalid, match="ignore case"):
-        outputs.manifest(tmp_path, outputs.collect(tmp_path, most_bytes=MOST))
+@pytest.mark.parametrize("name", ["a\nb", "\udcff", "con", "a:b", "polyshare.json", "e\u0301", "A_B", ":" * 255])
+def test_non_portable_file_names_are_changed(tmp_path: Path, name: str) -> None:
+    (tmp_path / "a_b").write_text("valid")
+    (tmp_path / name).write_text("x")
+    entries = outputs.manifest(tmp_path, outputs.collect(tmp_path, most_bytes=MOST)).entries
+    assert {entry.size: entry.path == "a_b" for entry in entries} == {5: True, 1: False}
 
 
 def test_size_count_and_depth_are_limited(tmp_path: Path) -> None:
