@@ -101,6 +101,7 @@ class _Stored(folder.Source, frozen=True):
 
     fetch: Callable[[], bytes] = bytes
     key: str = ""
+    blob: str = ""  # its key, unless it is in a pack
 
     def read(self) -> bytes:
         return self.fetch()
@@ -204,7 +205,7 @@ def commit(ports: Ports, caller: Caller, kind: str, name: str, lines: BinaryIO) 
             _REGISTERED_AS[kind],
             Registration(organisation=organisation, name=short, visibility=visibility),
             manifest,
-            fields={"trained_by_platform": False} if kind == "models" else {},
+            fields=_model_fields(ports, changed) if kind == "models" else {},
             reserved=reserved.id if reserved else None,
             supersedes=last.id if last else "",  # else it would undo a commit at the same time
             stored={one.path: one.key for one in sources if isinstance(one, _Stored) and one.key},
@@ -217,6 +218,21 @@ def commit(ports: Ports, caller: Caller, kind: str, name: str, lines: BinaryIO) 
         while isinstance(answer, Uploading):
             answer = confirm(ports, answer.id)
     return answer.address.removeprefix("0x")
+
+
+def _model_fields(ports: Ports, sources: Sequence[folder.Source]) -> dict[str, Any]:
+    from polyshare.operations.registration.frameworks import detect
+
+    by_path = {one.path: one for one in sources}
+
+    def read(path: str, offset: int, length: int) -> bytes:
+        source = by_path[path]
+        if isinstance(source, _Stored) and source.blob:
+            return ports.store().get_range(Bucket.BLOBS, source.blob, offset, length)
+        return source.read()[offset : offset + length]
+
+    framework = detect({one.path: one.entry.size for one in sources}, read)
+    return {"trained_by_platform": False, **({"framework": framework} if framework else {})}
 
 
 def _changed(
@@ -290,14 +306,17 @@ def _kept(ports: Ports, base: Repository, file: Listed) -> _Stored:
     """A file of the newest version."""
     parts = [file.sha256] if not file.parts_root else part_digests(ports, base.contents.key(file))
     hashed = Hashed(file.entry.digest, tuple(map(bytes.fromhex, parts)))
-    return _Stored(file.path, "", hashed, fetch=partial(base.read, ports, file))
+    blob = base.contents.key(file) if file.pack is None else ""
+    return _Stored(file.path, "", hashed, fetch=partial(base.read, ports, file), blob=blob)
 
 
 def _uploaded(ports: Ports, key: str, change: Change) -> _Stored:
     """A file that was sent to the store and checked."""
     parts = tuple(map(bytes.fromhex, part_digests(ports, key)))
     fetch = partial(ports.store().get_range, Bucket.BLOBS, key, 0, change.size)
-    return _Stored(change.path, "", Hashed.of(change.size, bytes.fromhex(change.oid), parts), fetch=fetch, key=key)
+    return _Stored(
+        change.path, "", Hashed.of(change.size, bytes.fromhex(change.oid), parts), fetch=fetch, key=key, blob=key
+    )
 
 
 def _reserved(ports: Ports, caller: Caller, kind: str, name: str, visibility: Visibility | None) -> Asset:

@@ -12,6 +12,8 @@ def package(path: Path) -> str | None:
     head = content.head(path)
     if head[:4] == b"CBM1":
         return "catboost"
+    if head[:4] == b"binf":  # the binary format of XGBoost before 3.1
+        return "xgboost"
     if head[:13] == b"tree\nversion=":
         return "lightgbm"
     # XGBoost's JSON and UBJSON are one object with "learner" and "version".

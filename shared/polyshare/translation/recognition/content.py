@@ -14,12 +14,12 @@ _TAIL = 1024 * 1024
 _BROKEN = (OSError, ValueError, KeyError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
 
 
-def head(path: Path) -> bytes:
-    """The first 256 KiB of a file; empty if it is not a regular file."""
+def head(path: Path, size: int = _HEAD) -> bytes:
+    """The first bytes of a file; empty if it is not a regular file."""
     if not is_file(path):
         return b""
     with path.open("rb") as file:
-        return file.read(_HEAD)
+        return file.read(size)
 
 
 def is_file(path: Path) -> bool:

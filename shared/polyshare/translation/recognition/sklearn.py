@@ -3,25 +3,37 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from pathlib import Path
 
+from polyshare.pickles import versions
 from polyshare.translation.recognition import content
 
-_BOOSTERS = re.compile(rb"xgboost|lightgbm|catboost")
+_BOOSTERS = re.compile(rb"(xgboost|lightgbm|catboost)\.")  # a module, not a word of a vocabulary
 _MAX_SCHEMA = 8 * 1024 * 1024
+_MAX_SEARCHED = 32 * 1024 * 1024
 
 
 def recognises(path: Path) -> bool:
     """Whether it has estimators or pipelines, without boosted trees of another package."""
-    modules = _modules(path)
-    return modules is not None and not _BOOSTERS.search(modules)
+    return _modules(path) is not None and booster(path) is None
 
 
 def booster(path: Path) -> str | None:
     """The package of boosted trees in a file's estimators: "xgboost", "lightgbm", "catboost" or None."""
     modules = _modules(path)
-    found = _BOOSTERS.search(modules) if modules is not None else None
-    return found[0].decode() if found else None
+    if modules is None:
+        return None
+    found, about = _BOOSTERS.search(modules), path.stat()
+    return found[1].decode() if found else _later_booster(path, (about.st_mtime_ns, about.st_size))
+
+
+@lru_cache(1)  # each translator asks
+def _later_booster(path: Path, _state: tuple[int, int]) -> str | None:
+    """A pipeline's last step can follow a large vocabulary."""
+    with path.open("rb") as file:
+        saved = versions.saved_with(file, _MAX_SEARCHED)
+    return next((name for name in saved if name in ("xgboost", "lightgbm", "catboost")), None)
 
 
 def _modules(path: Path) -> bytes | None:
@@ -29,6 +41,7 @@ def _modules(path: Path) -> bytes | None:
     schema = content.member(path, "schema.json", _MAX_SCHEMA)  # written by skops
     if schema is not None:
         return schema
-    pickle = content.unpacked(content.head(path))
+    head = content.head(path)
+    pickle = content.unpacked(content.head(path, 1024 * 1024) if head.startswith(b"BZh") else head)  # a whole block
     named = b"sklearn." in pickle or _BOOSTERS.search(pickle)
     return pickle if content.is_pickle(pickle) and named else None

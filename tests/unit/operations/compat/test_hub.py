@@ -351,3 +351,17 @@ def test_branches_and_spaces_are_refused_with_a_reason(hub: Hub) -> None:
     assert "no branches" in reply.json["error"]
     token = hub.call("GET", "/api/models/acme/net/xet-write-token/main")
     assert "HF_HUB_DISABLE_XET=1" in token.headers["location"]
+
+
+def test_each_commit_detects_the_framework(hub: Hub) -> None:
+    onnx = b"\x08\x08\x3a\x00" + bytes(2_000_000)
+    hub.create()
+    hub.upload(onnx)
+    hub.commit(large("model.onnx", onnx))
+    hub.commit(file("README.md", b"hello"))
+    packed = [file(f"{number}.txt", b"%d" % number) for number in range(200)]
+    hub.commit(("deletedFile", {"path": "model.onnx"}), file("model.txt", b"tree\nversion=v4"), *packed)
+    listed = hub.http.call("catalogue", "GET", query="show=framework").json["assets"]
+    assert {one["version"]: one["fields"].get("framework") for one in listed} == {1: "onnx", 2: "onnx", 3: "lightgbm"}
+    refusal = hub.http.call("translate", "POST", "/", {"model": "acme/net", "file": "1.txt"})
+    assert refusal.detail.endswith("its models: model.txt")
