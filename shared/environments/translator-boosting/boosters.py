@@ -9,6 +9,7 @@ from typing import Any
 
 import loading
 import numpy as np
+import saved_file
 from builder import Block, Builder, Table
 from forest import Converted
 from harness import Unsupported
@@ -21,7 +22,7 @@ class Model:
     package: str  # one of loading.BOOSTERS
     model: Any  # a booster, or an estimator of this package or of scikit-learn
     trees: Any  # the booster or estimator itself, if the model has no other parts
-    is_file: bool  # in the package's own format
+    is_file: bool  # in the package's own format, or a pickled booster
     how: dict[str, Any]
 
     @property
@@ -34,23 +35,31 @@ def load(path: Path) -> Model:
     """Load a model. Raises Unsupported if it has no boosted trees."""
     package = package_of(path)
     if package:
+        saved_file.check_versions(path)
         module = importlib.import_module(f"{package}_model")
         try:
             model = module.read(path)
         except Exception as error:  # the packages' errors have no common class, and some include a stack
             message = str(error).partition("Stack trace")[0]
             raise Unsupported(f"{module.NAME} can't read {path.name}: {' '.join(message.split())[:500]}") from error
-        if categories(model):
-            raise Unsupported(f"{path.name} takes pandas categories: save the estimator with joblib or skops instead")
-        limits = module.limits(model) if hasattr(module, "limits") else []
-        return Model(package, model, model, True, {"loaded_by": package, "untrusted_types": [], "limits": limits})
+        return _without_estimator(path, model, {"loaded_by": package, "untrusted_types": [], "limits": []})
     model, how = loading.load(path)
+    if type(model).__name__ == "Booster":
+        return _without_estimator(path, model, how)
     inside = [_package(one) for one in (model, *model.get_params().values()) if _package(one) in loading.BOOSTERS]
     if not inside:
         raise Unsupported(f"{path.name} has no model of XGBoost, LightGBM or CatBoost")
     first, *others = loading.steps(model)
-    alone = not others and _package(first) == inside[0] and not categories(first)
+    alone = not others and _package(first) == inside[0] and not categories(first) and not loading.targets(first)
     return Model(inside[0], model, first if alone else None, False, how)
+
+
+def _without_estimator(path: Path, model: Any, how: dict[str, Any]) -> Model:
+    if categories(model):
+        raise Unsupported(f"{path.name} takes pandas categories: save the estimator with joblib or skops instead")
+    found = Model(_package(model), model, model, True, how)
+    how["limits"] += found.module.limits(model) if hasattr(found.module, "limits") else []
+    return found
 
 
 def package_of(path: Path) -> str:
@@ -61,7 +70,7 @@ def package_of(path: Path) -> str:
         return "catboost"
     if start[:5] == b"tree\n":
         return "lightgbm"
-    return "xgboost" if start.lstrip()[:1] == b"{" else ""
+    return "xgboost" if start.lstrip()[:1] == b"{" or start[:4] == b"binf" else ""
 
 
 def converted(trees: Any, classes: list[Any], dtype: str, opset: int) -> Converted:
@@ -96,10 +105,13 @@ def answers(
     block = build.joined(table)
     trees = trees or converted(estimator, loading.labels(estimator), build.dtype, build.opset)
     build.limits += trees.limits
-    features = build.cast(block.name, trees.dtype)
-    for gap in _gaps(estimator, block):
-        equal = build.node("Equal", features, build.constant(np.array(gap, dtype=trees.dtype)))
-        features = build.node("Where", equal, build.constant(np.array(np.nan, dtype=trees.dtype)), features)
+    features = block.name
+    is_xgboost = _package(estimator) == "xgboost"
+    if is_xgboost and block.sparse:  # before the cast, which turns tiny numbers into zeros
+        features = _missing(build, features, 0.0, block.kind)
+    features = build.cast(features, trees.dtype)
+    if is_xgboost and not loading.is_missing(getattr(estimator, "missing", None)):
+        features = _missing(build, features, estimator.missing, trees.dtype)
     found = build.embed(trees.model, features=features)
     named = {one["method"]: name for one, name in zip(trees.outputs, found, strict=True)}
     if raw and _package(estimator) == "lightgbm":
@@ -128,12 +140,10 @@ def _coded(build: Builder, block: Block, known: list[Any]) -> Block:
     return Block(codes, 1, "float32")
 
 
-def _gaps(estimator: Any, block: Block) -> list[float]:
-    """The numbers that XGBoost takes for missing values."""
-    if _package(estimator) != "xgboost":
-        return []
-    own = getattr(estimator, "missing", None)
-    return ([] if own is None or np.isnan(own) else [float(own)]) + ([0.0] if block.sparse else [])
+def _missing(build: Builder, features: str, number: float, dtype: str) -> str:
+    """The features with NaN for a number that XGBoost takes for a missing value."""
+    equal = build.node("Equal", features, build.constant(np.array(number, dtype=dtype)))
+    return build.node("Where", equal, build.constant(np.array(np.nan, dtype=dtype)), features)
 
 
 def _package(model: Any) -> str:

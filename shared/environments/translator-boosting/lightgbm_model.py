@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -43,24 +44,61 @@ def inner(model: Any) -> lightgbm.Booster:
 
 def categories(booster: lightgbm.Booster) -> dict[int, list[Any]]:
     """The pandas categories of features, in the order of their codes."""
-    known = booster.pandas_categorical or []
-    text = booster.model_to_string()
-    columns = re.search(r"^\[categorical_feature: ([\d,]+)\]$", text, re.MULTILINE)
-    found = [int(one) for one in columns[1].split(",")] if columns else []
-    counts = [len(one.split(":")) for one in _fields(text).get("feature_infos", "").split()]
-    if known and (
-        len(found) != len(known) or any(counts[at] > len(one) + 1 for at, one in zip(found, known, strict=True))
-    ):
-        raise Unsupported(
-            "LightGBM does not say which columns its pandas categories belong to, because some are ordered or not in "
-            "categorical_feature: make them unordered (Series.cat.as_unordered), and leave categorical_feature out"
-        )
-    return dict(zip(found, known, strict=True)) if known else {}
+    return dict(zip(_category_columns(booster)[0], booster.pandas_categorical or [], strict=True))
 
 
 def convert(booster: lightgbm.Booster, classes: list[Any], dtype: str, opset: int) -> Converted:
     """Convert a booster with features of `dtype`. Raises Unsupported."""
-    return forest.convert(trees(booster, classes), dtype, opset)
+    found = forest.convert(trees(booster, classes), dtype, opset)
+    columns, is_certain = _category_columns(booster)
+    if not is_certain:
+        names = ", ".join(booster.feature_name()[at] for at in columns)[:500]
+        found.limits.append(
+            f"LightGBM does not save which columns were pandas categories. The translation assumes {names}. "
+            "If you set categorical_feature, check that with --example."
+        )
+    return found
+
+
+def _category_columns(booster: lightgbm.Booster) -> tuple[list[int], bool]:
+    """The columns of the pandas categories, and whether no others are possible. Raises Unsupported.
+
+    LightGBM saves only the lists of words, in the columns' order. Its categorical features can be other columns, so
+    the lists are matched with the values that each column had in training.
+    """
+    last = [len(words) - 1 for words in booster.pandas_categorical or []]
+    if not last:
+        return [], True
+    text = booster.model_to_string(num_iteration=1)
+    listed = re.search(r"^\[categorical_feature: ([\d,]+)\]$", text, re.MULTILINE)
+    categorical = set(map(int, listed[1].split(","))) if listed else set()
+    largest = {}  # of the columns that can be codes
+    for at, info in enumerate(_fields(text)["feature_infos"].split()):  # none, [low:high], or categories and -1
+        values = [0.0] if info == "none" else [float(one) for one in info.strip("[]").split(":")]
+        if at in categorical or all(one >= 0 and one.is_integer() for one in values):
+            largest[at] = max(values)
+    possible = [{at for at in largest if largest[at] <= code} for code in last]
+    if found := _only_choice(possible):
+        return found, True
+    exact = [{at for at in largest if largest[at] == code} for code in last]
+    found = _only_choice([one & categorical for one in possible]) or _only_choice([one & categorical for one in exact])
+    around = zip([-1, *found], found, [*found[1:], booster.num_feature()], exact, strict=False)
+    if not found or any(at not in best and best & set(range(left + 1, right)) for left, at, right, best in around):
+        raise Unsupported(
+            "LightGBM does not say which columns its pandas categories belong to, because some are ordered, unused or "
+            "differ from categorical_feature: use Series.cat.as_unordered and remove_unused_categories, and leave "
+            "categorical_feature out"
+        )
+    return found, False
+
+
+def _only_choice(options: list[set[int]]) -> list[int]:
+    """Rising numbers, one of each set; empty unless there is exactly one such choice."""
+    first, last = [-1], [sys.maxsize]
+    for early, late in zip(options, reversed(options), strict=True):
+        first.append(min((at for at in early if at > first[-1]), default=sys.maxsize))
+        last.insert(0, max((at for at in late if at < last[0]), default=-1))
+    return first[1:] if first[1:] == last[:-1] else []
 
 
 def trees(booster: lightgbm.Booster, classes: list[Any]) -> Forest:

@@ -23,7 +23,7 @@ def _answer(found: boosters.Model, signature: dict[str, Any]) -> harness.Answer:
 
     def answer(arrays: harness.Arrays) -> dict[str, Any]:
         data = loading.native_batch(None if found.trees is not None else found.model, signature["inputs"], arrays)
-        answers = {one["name"]: getattr(found.model, one["method"])(data) for one in signature["outputs"]}
+        answers = {one["name"]: loading.native_answer(found.model, one["method"], data) for one in signature["outputs"]}
         return {name: _flat(name, value) for name, value in answers.items()}
 
     return answer
@@ -33,8 +33,8 @@ def _flat(name: str, value: Any) -> Any:
     """CatBoost gives labels of several classes as a column, in an array of objects."""
     array = np.asarray(value)
     if name == "label" and array.dtype == object:
-        array = np.array(array.ravel().tolist())
-    return array.reshape(-1) if name == "label" else array
+        array = np.array(array.ravel().tolist()).reshape(array.shape)
+    return array.reshape(-1) if name == "label" and array.size == len(array) else array
 
 
 if __name__ == "__main__":

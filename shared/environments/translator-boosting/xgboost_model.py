@@ -92,7 +92,10 @@ def categories(booster: xgboost.Booster) -> dict[int, list[Any]]:
 
 def convert(booster: xgboost.Booster, classes: list[Any], dtype: str, opset: int) -> Converted:
     """Convert a booster with features of `dtype`. Raises Unsupported."""
-    return forest.convert(trees(booster, classes), dtype, opset)
+    found = forest.convert(trees(booster, classes), dtype, opset)
+    if "c" in (booster.feature_types or []) and not categories(booster):
+        found.limits.append("The model has no names of its categories: pass their codes, as in Series.cat.codes.")
+    return found
 
 
 def trees(booster: xgboost.Booster, classes: list[Any]) -> Forest:
@@ -107,11 +110,11 @@ def trees(booster: xgboost.Booster, classes: list[Any]) -> Forest:
     drops = gradient.get("weight_drop")
     model = (gradient["gbtree"] if drops else gradient)["model"]
     shape = learner["learner_model_param"]
-    targets = max(1, int(shape["num_class"]), int(shape["num_target"]))
+    targets = max(1, int(shape["num_class"]), int(shape.get("num_target", 1)))
     base = np.array(json.loads(shape["base_score"]), dtype=np.float32).reshape(-1)
     base = np.broadcast_to(base if to_sum is None else to_sum(base.astype(np.float64)), targets)
     if link == "binary" and targets > 1:
-        raise Unsupported("models with several labels a row are not supported: train one for each")
+        link = "sigmoid"  # a probability for each label
     whole: dict[int, str] = {}
     found = []
     for number, (tree, target) in enumerate(zip(model["trees"], model["tree_info"], strict=True)):
@@ -126,7 +129,8 @@ def answer(model: Any, classes: list[Any]) -> Any:
     converted = trees(inner(model), classes)
     if not isinstance(model, xgboost.Booster):
         if converted.link not in forest.CLASSES:
-            return lambda x: {"prediction": model.predict(x)}
+            has_labels = converted.link == "sigmoid" and len(converted.base) > 1 and hasattr(model, "predict_proba")
+            return lambda x: {"prediction": model.predict_proba(x) if has_labels else model.predict(x)}
         return lambda x: {
             "label": np.array(converted.classes)[model.predict(x).astype(int)],
             "probabilities": model.predict_proba(x),

@@ -38,7 +38,7 @@ def _exact(original: Callable[..., None]) -> Callable[..., None]:
         start = len(attrs["nodes_values"])
         original(attrs, is_classifier, tree, *args, **named)
         inner = tree.children_left >= 0
-        attrs["nodes_values"][start:] = _rounded_down(np.where(inner, tree.threshold, 0))
+        attrs["nodes_values"][start:] = rounded_down(np.where(inner, tree.threshold, 0))
         directions = getattr(tree, "missing_go_to_left", None)
         if directions is not None:
             attrs["nodes_missing_value_tracks_true"][start:] = [int(d) for d in directions.astype(bool) & inner]
@@ -52,7 +52,7 @@ def _recorded(original: Callable[..., None]) -> Callable[..., None]:
         start = len(attrs["nodes_values"])
         original(attrs, *args, **named)
         if named.get("dtype") is not np.float64:
-            attrs["nodes_values"][start:] = _rounded_down(np.array(attrs["nodes_values"][start:]))
+            attrs["nodes_values"][start:] = rounded_down(np.array(attrs["nodes_values"][start:]))
             return
         if not any(one is attrs for one, _ in _HIST):
             _HIST.append((attrs, []))
@@ -63,7 +63,7 @@ def _recorded(original: Callable[..., None]) -> Callable[..., None]:
     return exact
 
 
-def _rounded_down(thresholds: np.ndarray) -> list[float]:
+def rounded_down(thresholds: np.ndarray) -> list[float]:
     """The largest float32 that is not above each threshold."""
     below = thresholds.astype(np.float32)
     return [float(v) for v in np.where(below > thresholds, np.nextafter(below, np.float32(-np.inf)), below)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -46,7 +47,7 @@ def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any
     ]
     answers = estimators.answers(build, model, table)
     classes = loading.labels(model) if outputs[0]["role"] == "label" else []
-    graph = finished(build, inputs, outputs, answers, classes)
+    graph = finished(build, inputs, outputs, answers, classes, loading.targets(model))
     reason = "requested" if options["dtype"] else "the native model computes in float64"
     if build.narrow:
         reason += f"; the converter supports only float32 for {', '.join(dict.fromkeys(build.narrow))}"
@@ -69,13 +70,17 @@ def finished(
     outputs: list[dict[str, str]],
     answers: dict[str, str],
     classes: list[Any],
+    targets: Sequence[np.ndarray] = (),
 ) -> onnx.ModelProto:
     """The model with these answers, by native method, as outputs."""
     check_names(inputs, outputs)
     results = []
     for one in outputs:
+        shape: list[int | None]
         value, kind, shape = answers[one["method"]], build.dtype, [None, None]
-        if one["role"] == "label":
+        if one["role"] == "label" and targets:
+            kind, shape = "string" if isinstance(targets[0][0], str) else "int64", [None, len(targets)]
+        elif one["role"] == "label":
             kind = "string" if any(isinstance(label, str) for label in classes) else "int64"
             value, shape = build.shaped(value, -1), [None]
         elif one["method"] == "decision_function" and not classes:

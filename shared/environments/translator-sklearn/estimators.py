@@ -11,6 +11,7 @@ from typing import Any
 
 import leaves
 import loading
+import multi_output
 import neighbours
 import numpy as np
 from builder import Block, Builder, Table
@@ -25,13 +26,16 @@ def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> A
     *before, last = loading.steps(model)
     for step in before:
         table = transform(build, step, table)
-    converter = _CONVERTERS.get(type(last).__name__)
-    if converter is not None:
-        return converter(build, last, table)
     if type(last).__module__.partition(".")[0] in loading.BOOSTERS:
         import boosters  # only the environment translator-boosting has it
 
-        return boosters.answers(build, last, table, raw=raw)
+        found = boosters.answers(build, last, table, raw=raw)
+        return multi_output.above(build, found["predict"], 0.5) if loading.targets(last) else found
+    if loading.targets(last):
+        return multi_output.answers(build, last, table, answers)
+    converter = _CONVERTERS.get(type(last).__name__)
+    if converter is not None:
+        return converter(build, last, table)
     if not hasattr(last, "predict"):
         return {"transform": build.joined(transform(build, last, table)).name}
     found = leaves.answers(build, last, build.joined(table), raw=raw)

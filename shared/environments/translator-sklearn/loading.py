@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import re
-import warnings
-import zlib
+import json
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+import saved_file
 from harness import Unsupported
 
 BOOSTERS = ("xgboost", "lightgbm", "catboost")
@@ -20,43 +19,10 @@ _ABOVE_ZERO = ("log", "log1p", "log2", "log10", "sqrt")  # functions without an 
 
 def load(path: Path) -> tuple[Any, dict[str, Any]]:
     """The estimator in a skops, joblib or pickle file, and how it was loaded. Raises Unsupported."""
-    warnings.filterwarnings("ignore")
-    how: dict[str, Any]
-    if _is_zip(path):
-        import skops.io
-
-        # Trusting these types is safe only in this sandbox. The certificate lists them.
-        types = sorted(skops.io.get_untrusted_types(file=path))
-        model = skops.io.load(path, trusted=types)
-        how = {"loaded_by": "skops", "untrusted_types": types, "limits": []}
-    else:
-        model, limits = _unpickled(path)
-        how = {"loaded_by": "joblib", "untrusted_types": ["any: a pickle is a program"], "limits": limits}
-    if not (hasattr(model, "get_params") and hasattr(model, "fit")):
+    model, how = saved_file.load(path)
+    if not (hasattr(model, "get_params") and hasattr(model, "fit")) and type(model).__name__ != "Booster":
         raise Unsupported(f"{path.name} holds a {type(model).__name__}, not a scikit-learn estimator or pipeline")
     return model, how
-
-
-def _unpickled(path: Path) -> tuple[Any, list[str]]:
-    """The object in a pickle, and a limit if another version of scikit-learn saved it."""
-    import joblib
-    import sklearn
-
-    data = path.read_bytes()
-    data = zlib.decompress(data) if data[:1] == b"\x78" else data  # joblib's usual compression
-    found = re.search(rb"_sklearn_version.{1,12}?(\d+\.\d+[\w.]*)", data, re.DOTALL)
-    saved, here = found[1].decode() if found else "another version", sklearn.__version__
-    try:
-        model = joblib.load(path)
-    except (ImportError, AttributeError, ValueError, TypeError, KeyError) as error:
-        if saved == here:
-            message = f"{path.name} needs Python code that is not in the file ({error}): use functions of numpy only"
-        else:
-            message = f"{path.name} was saved with scikit-learn {saved}, and {here} can't load it ({error}): train and "
-            message += f"save the model with scikit-learn {here}"
-        raise Unsupported(message) from error
-    differs = found and saved != here
-    return model, [f"The model was saved with scikit-learn {saved}, but compared with {here}."] if differs else []
 
 
 def inputs_of(model: Any, stated: list[dict[str, Any]], dtype: str) -> list[dict[str, Any]]:
@@ -107,8 +73,11 @@ def check_stated(stated: list[dict[str, Any]], derived: list[dict[str, Any]]) ->
 
 def outputs_of(model: Any) -> list[dict[str, str]]:
     """The outputs of the translation: name, role (label, scores or values) and native method."""
-    kind = getattr(model, "_estimator_type", None) or _kind(model)
+    kind = (getattr(model, "_estimator_type", None) or _kind(model)).replace("DensityE", "density_e")
     label = {"name": "label", "role": "label", "method": "predict"}
+    if targets(model):
+        each = {"name": "probabilities", "role": "values", "method": "predict_proba"}
+        return [label, each] if hasattr(model, "predict_proba") else [label]
     if kind == "classifier":
         if callable(getattr(model, "predict_proba", None)):
             return [label, {"name": "probabilities", "role": "scores", "method": "predict_proba"}]
@@ -132,9 +101,36 @@ def outputs_of(model: Any) -> list[dict[str, str]]:
 
 
 def labels(model: Any) -> list[Any]:
-    """The classes in the order of their scores; empty for models without classes."""
+    """The classes in the order of their scores; empty for models without classes or with several targets."""
     classes = getattr(model, "classes_", None)
-    return [] if classes is None else [_label(one) for one in classes]
+    return [] if classes is None or targets(model) else [_label(one) for one in classes]
+
+
+def targets(model: Any) -> list[np.ndarray]:
+    """The classes of each target of a classifier with several targets; empty for other models."""
+    last = steps(model)[-1]
+    classes: Any = getattr(last, "classes_", None)
+    if isinstance(classes, list) and classes and np.ndim(classes[0]):
+        return classes
+    if classes is not None and hasattr(last, "get_booster"):
+        count = int(json.loads(last.get_booster().save_config())["learner"]["learner_model_param"].get("num_target", 1))
+        return [np.arange(2)] * count if count > 1 else []
+    coder = getattr(last, "label_binarizer_", getattr(last, "_label_binarizer", None))
+    return [np.arange(2)] * len(classes) if getattr(coder, "y_type_", "") == "multilabel-indicator" else []
+
+
+def score_columns(classes: list[np.ndarray]) -> np.ndarray:
+    """A matrix that picks from the probabilities of all targets' classes: class 1 of each label, or else all."""
+    every = np.concatenate(classes)
+    if not set(every.tolist()) <= {0, 1}:
+        return np.eye(len(every))
+    return np.repeat(np.eye(len(classes)), list(map(len, classes)), axis=0) * (every == 1)[:, np.newaxis]
+
+
+def native_answer(model: Any, method: str, data: Any) -> Any:
+    """The answer of a method, as one array."""
+    found = getattr(model, method)(data)
+    return np.hstack(found) @ score_columns(targets(model)) if isinstance(found, list) else found
 
 
 def _label(value: Any) -> Any:
@@ -217,15 +213,12 @@ def is_missing(value: Any) -> bool:
     return value is None or (isinstance(value, float) and np.isnan(value)) or type(value).__name__ == "NAType"
 
 
-def _is_zip(path: Path) -> bool:
-    with path.open("rb") as file:
-        return file.read(4) == b"PK\x03\x04"
-
-
 def _kind(model: Any) -> str:
-    from sklearn.utils import get_tags
+    import sklearn.utils
 
-    return get_tags(model).estimator_type or ""
+    if not hasattr(sklearn.utils, "get_tags"):  # before scikit-learn 1.6
+        return ""
+    return sklearn.utils.get_tags(model).estimator_type or ""
 
 
 def _derived_inputs(model: Any, dtype: str) -> list[dict[str, Any]]:
@@ -287,7 +280,7 @@ def _inner(step: Any) -> list[Any]:
     for name in ("regressor_", "estimator_"):
         if hasattr(step, name) and not hasattr(step, "estimators_"):  # beside those, it is not fitted
             found.append(getattr(step, name))
-    if type(step).__name__.startswith(("Voting", "Stacking")):
+    if type(step).__name__.startswith(("Voting", "Stacking", "MultiOutput")):
         found += list(step.estimators_)
     return [one for one in found if not isinstance(one, str)]
 
@@ -301,7 +294,7 @@ def _names(model: Any) -> list[str] | None:
     """The names of the columns that the model was trained with, if it knows them."""
     for one in _parts(model):
         if type(one).__module__.partition(".")[0] not in BOOSTERS or pandas_categories(one):
-            names = getattr(one, "feature_names_in_", None)
+            names = getattr(one, "feature_names_in_", getattr(one, "feature_name_", None))  # or an older LightGBM's
             if names is not None:
                 return [str(name) for name in names]
     return None

@@ -48,7 +48,7 @@ def _mean(build: Builder, model: Any, table: Table, targets: np.ndarray) -> str:
 
 def _nearest(build: Builder, distances: str, count: int) -> tuple[str, str]:
     """The smallest distances with the numbers of their training rows."""
-    names = f"{distances}/nearest", f"{distances}/index"
+    names = f"nearest/{len(build.nodes)}", f"index/{len(build.nodes)}"
     number = build.constant(np.array([count]))
     build.nodes.append(helper.make_node("TopK", [distances, number], list(names), largest=0))
     return names

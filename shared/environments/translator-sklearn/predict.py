@@ -15,7 +15,7 @@ def load(folder: Path, file: str) -> harness.Ready:
 
     def answer(signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
         data = loading.native_batch(model, signature["inputs"], arrays)
-        return {one["name"]: getattr(model, one["method"])(data) for one in signature["outputs"]}
+        return {one["name"]: loading.native_answer(model, one["method"], data) for one in signature["outputs"]}
 
     return lambda signature: partial(answer, signature)
 

@@ -364,6 +364,71 @@ def diabetes_two_targets(folder: Path) -> None:
     finish(folder, new("ensemble.RandomForestRegressor", 20, random_state=0).fit(rows, both), fresh)
 
 
+SEVERAL_TARGETS: dict[str, Callable[[], Any]] = {
+    "forest": lambda: new(FOREST, 20, random_state=0),
+    "tree": lambda: new("tree.DecisionTreeClassifier", max_depth=5, random_state=0),
+    "neighbours": lambda: new("neighbors.KNeighborsClassifier"),
+    "each_logistic": lambda: new("multioutput.MultiOutputClassifier", new(LOGISTIC)),
+    "each_lightgbm": lambda: new("multioutput.MultiOutputClassifier", new("lightgbm.LGBMClassifier", **_NATIVE)),
+    "chain": lambda: new("multioutput.ClassifierChain", new(LOGISTIC), order=[2, 0, 1]),
+    "one_against_rest": lambda: new("multiclass.OneVsRestClassifier", new(LOGISTIC)),
+    "svm": lambda: new("multiclass.OneVsRestClassifier", new("svm.LinearSVC")),
+    "mlp": lambda: new("neural_network.MLPClassifier", (16,), random_state=0),
+    "ridge": lambda: new("linear_model.RidgeClassifier"),
+    "xgboost": lambda: new("xgboost.XGBClassifier", **_NATIVE),
+}
+
+
+def _declare_targets(name: str, *, words: bool) -> None:
+    @add("real", name=f"penguins_{'targets' if words else 'labels'}_{name}")
+    def train(folder: Path) -> None:
+        rows, fresh, species = table("penguins")
+        sex = rows.pop("sex").fillna("unknown")
+        labels = [species, sex] if words else [species == "Adelie", sex == "male", rows.pop("year") == 2008]
+        if not words and name in ("forest", "one_against_rest"):
+            labels.append(species == "a label that no row has")
+        fresh, labels = fresh[rows.columns], _numpy("column_stack")(labels)
+        model = prepared(SEVERAL_TARGETS[name]()).fit(rows, labels if words else labels.astype(int))
+        import_module("joblib").dump(model, folder / "model" / "model.joblib")
+        answers = {"label": model.predict(fresh)}
+        if hasattr(model, "predict_proba"):
+            shares = model.predict_proba(fresh)
+            if isinstance(shares, list):
+                shares = _numpy("hstack")([one if words else 1 - one[:, :1] for one in shares])
+            answers["probabilities"] = shares
+        save(folder, fresh, answers)
+
+
+for _name in SEVERAL_TARGETS:
+    _declare_targets(_name, words=False)
+for _name in ("forest", "each_logistic"):
+    _declare_targets(_name, words=True)
+
+
+@add("real")
+def titanic_sparse_counts(folder: Path) -> None:
+    """In a sparse table, a count of zero is a missing value for XGBoost, and a tiny number is not."""
+    rows, fresh, labels = table("titanic")
+    encoded = columns((new(ONE_HOT), ["class", "embarked"]), ("passthrough", ["sibsp", "parch"]), sparse_threshold=1)
+    model = steps(encoded, new("xgboost.XGBClassifier", **_NATIVE)).fit(rows, labels)
+    finish(folder, model, fresh, test=rows.assign(target=labels))
+
+
+def _declare_listed(name: str, listed: list[str], refused: str | None = None) -> None:
+    @add("real", name=f"categorical_feature_{name}", refused=refused)
+    def train(folder: Path) -> None:
+        rows, fresh, labels = table("penguins")
+        for one in (rows, fresh):
+            one["sex"], one["island"] = (one["sex"] == "male").astype(int), one["island"].astype("category")
+        used = ["bill_depth_mm", listed[0], "island"]
+        model = new("lightgbm.LGBMClassifier", **_NATIVE).fit(rows[used], labels, categorical_feature=listed)
+        finish(folder, model, fresh[used])
+
+
+_declare_listed("of_years", ["year"])
+_declare_listed("of_both", ["sex", "island"])
+_declare_listed("like_codes", ["sex"], "does not say which columns")
+
 FILES = {"xgboost": "model.ubj", "lightgbm": "model.txt", "catboost": "model.cbm"}
 QUIET = {
     "xgboost": {"n_jobs": 1},
@@ -498,7 +563,7 @@ for _name, (_why, _train) in REFUSED.items():
     add("real", name=_name, refused=_why)(_train)
 
 
-@add("real", refused=r"saved with scikit-learn 1\.2\.2, and 1\.9\.1 can't load it .*: train and save")
+@add("real", refused=r"saved with scikit-learn 1\.2\.2, and scikit-learn 1\.9\.1 may misread it")
 def of_another_version(folder: Path) -> None:
     """A pickle that names a module which this version of scikit-learn does not have."""
     import joblib

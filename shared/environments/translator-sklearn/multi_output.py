@@ -1,0 +1,100 @@
+"""Converts classifiers with several targets, such as multi-label ones. `label` has a column for each target."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable
+from typing import Any
+
+import converter_fixes
+import loading
+import numpy as np
+from builder import Block, Builder, Table
+from harness import Unsupported
+
+Answers = dict[str, str]
+Convert = Callable[..., Answers]  # estimators.answers
+_ACTIVATIONS = {"identity": "Identity", "logistic": "Sigmoid", "tanh": "Tanh", "relu": "Relu"}
+
+
+def answers(build: Builder, model: Any, table: Table, convert: Convert) -> Answers:
+    """The answers by native method; `convert` gives those of a classifier with one target. Raises Unsupported."""
+    kind, classes = type(model).__name__, loading.targets(model)
+    if kind == "MLPClassifier":
+        values = build.joined(table).name
+        functions = [model.activation] * (len(model.coefs_) - 1) + ["logistic"]
+        for weights, bias, function in zip(model.coefs_, model.intercepts_, functions, strict=True):
+            values = build.node(_ACTIVATIONS[function], _linear(build, values, weights, bias))
+        return above(build, values, 0.5)
+    if kind.startswith("RidgeClassifier"):
+        return above(build, _linear(build, build.joined(table).name, model.coef_.T, model.intercept_), 0.0)
+    if kind in ("MultiOutputClassifier", "OneVsRestClassifier"):
+        parts = [_part(build, one, table, convert) for one in model.estimators_]
+    elif kind == "ClassifierChain" and getattr(model, "chain_method_", "predict") == "predict":
+        parts = []
+        for one in model.estimators_:
+            earlier = [Block(build.shaped(part["predict"], -1, 1), 1, "int64") for part in parts]
+            parts.append(convert(build, one, [*table, *earlier]))
+        parts = [parts[at] for at in np.argsort(model.order_)]
+    elif kind == "KNeighborsClassifier":
+        parts, one = [], copy.copy(model)
+        for target, known in enumerate(classes):
+            one.classes_, one._y, one.outputs_2d_ = known, model._y[:, target], False
+            parts.append(convert(build, one, table))
+    elif all(hasattr(one, "tree_") for one in getattr(model, "estimators_", [model])):
+        parts = _trees(build, [one.tree_ for one in getattr(model, "estimators_", [model])], classes, table)
+    else:
+        raise Unsupported(f"this {kind} with several targets is not supported: use MultiOutputClassifier")
+    found = {"predict": build.node("Concat", *(build.shaped(one["predict"], -1, 1) for one in parts), axis=1)}
+    if hasattr(model, "predict_proba"):
+        joined = build.node("Concat", *(one["predict_proba"] for one in parts), axis=1)
+        found["predict_proba"] = build.node("MatMul", joined, build.number(loading.score_columns(classes)))
+    return found
+
+
+def above(build: Builder, scores: str, threshold: float) -> Answers:
+    """The answers of a model with one score for each label."""
+    return {"predict": build.node("Greater", scores, build.number(threshold)), "predict_proba": scores}
+
+
+def _linear(build: Builder, values: str, weights: np.ndarray, bias: np.ndarray) -> str:
+    return build.node("Add", build.node("MatMul", values, build.number(weights)), build.number(bias))
+
+
+def _part(build: Builder, model: Any, table: Table, convert: Convert) -> Answers:
+    if type(model).__name__ != "_ConstantPredictor":  # for a label that all training rows have, or none
+        return convert(build, model, table)
+    first = build.constant(np.array([0]))
+    rows = build.node("Gather", build.node("Shape", next(block.name for block in table if block.name)), first)
+    label = build.node("Expand", build.constant(model.y_.astype(np.int64)), rows)
+    return {"predict": label, "predict_proba": build.node("Gather", build.number(np.eye(2)), label)}
+
+
+def _trees(build: Builder, trees: list[Any], classes: list[np.ndarray], table: Table) -> list[Answers]:
+    """The trees find the leaves. Their probabilities are added in scikit-learn's type and order, which decides ties."""
+    rows, total = build.cast(build.joined(table).name, "float32"), build.number(0)
+    for tree in trees:
+        inner, count = tree.children_left >= 0, tree.node_count
+        values = tree.value[~inner] / np.maximum(tree.value[~inner].sum(axis=2, keepdims=True), 1e-300)
+        distinct, numbers = np.unique(values, axis=0, return_inverse=True)
+        leaf = build.node(
+            "TreeEnsembleRegressor", rows, domain="ai.onnx.ml", n_targets=1,
+            nodes_treeids=[0] * count, nodes_nodeids=range(count),
+            nodes_modes=np.where(inner, "BRANCH_LEQ", "LEAF").tolist(),
+            nodes_featureids=(tree.feature * inner).tolist(), nodes_values=converter_fixes.rounded_down(tree.threshold),
+            nodes_truenodeids=(tree.children_left * inner).tolist(),
+            nodes_falsenodeids=(tree.children_right * inner).tolist(),
+            nodes_missing_value_tracks_true=np.where(inner, getattr(tree, "missing_go_to_left", 0), 0).tolist(),
+            target_treeids=[0] * len(values), target_ids=[0] * len(values),
+            target_nodeids=np.flatnonzero(~inner).tolist(), target_weights=numbers.ravel().astype(float).tolist(),
+        )  # fmt: skip
+        index = build.shaped(build.cast(leaf, "int64"), -1)
+        total = build.node("Add", total, build.node("Gather", build.number(distinct), index))
+    mean, parts = build.node("Div", total, build.number(len(trees))), []
+    for target, known in enumerate(classes):
+        padded = build.node("Gather", mean, build.constant(target), axis=1)
+        shares = build.node("Gather", padded, build.constant(np.arange(len(known))), axis=1)
+        names = build.constant(known.astype(str if isinstance(known[0], str) else np.int64))
+        label = build.node("Gather", names, build.node("ArgMax", shares, axis=1, keepdims=0))
+        parts.append({"predict": label, "predict_proba": shares})
+    return parts
