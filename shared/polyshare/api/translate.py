@@ -27,10 +27,13 @@ class Translate(Request, omit_defaults=True):
     """Memory limit of each run, in bytes."""
     disk: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
     """Limit of the files of each run, in bytes."""
-    file: Annotated[str, Meta(min_length=1, max_length=1024)] | None = None
+    file: Annotated[str, Meta(min_length=1, max_length=1024, pattern=r"^[^\x00]*$")] | None = None
     """The model's file or folder, if the asset has several. The default is `onnx/model.onnx`."""
     max_loss: Annotated[float, Meta(ge=0, le=1)] | None = None
     """With `float16` or `int8`: the translation fails if its loss exceeds this share."""
+    packages: Ref | None = None
+    """A dataset of resolved requirements, which the model is loaded with. The default for scikit-learn and boosted
+    trees is that of the model's training."""
 
 
 Count = Annotated[int, Meta(ge=0, le=2**53 - 1)]

@@ -29,6 +29,11 @@ from polyshare.errors import Invalid
 )
 @click.option("--max-loss", type=click.FloatRange(0, 1), metavar="0.01", help="Bound of the loss of float16 or int8.")
 @click.option("--file", metavar="PATH", help="The model, if the asset has several.  [default: onnx/model.onnx]")
+@click.option(
+    "--requirements",
+    type=click.Path(exists=True, dir_okay=False),
+    help="Packages to load the model with.  [default: for pickles, the versions that saved them]",
+)
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
 @click.option("--disk", metavar="4G", help="Limit of the translation's files.")
@@ -43,6 +48,7 @@ def translate(
     dtype: Literal["float32", "float64", "float16", "int8"] | None,
     max_loss: float | None,
     file: str | None,
+    requirements: str | None,
     limit: str | None,
     memory: str | None,
     disk: str | None,
@@ -59,6 +65,8 @@ def translate(
             dtype=dtype,
             max_loss=max_loss,
             file=file,
+            requirements=requirements,
+            progress=out.progress,
             allow_revoked=allow_revoked,
             **limits,
         )

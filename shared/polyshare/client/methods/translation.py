@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Literal
 
 from polyshare import api
+from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.registration import Registration
 from polyshare.domain.assets import Visibility
+from polyshare.transport.progress import Progress
 
 
 class Translation(Registration):
@@ -24,14 +26,17 @@ class Translation(Registration):
         dtype: Literal["float32", "float64", "float16", "int8"] | None = None,
         max_loss: float | None = None,
         file: str | None = None,
+        requirements: str | PathLike[str] | None = None,
         allow_revoked: bool = False,
         seconds: int | None = None,
         memory: int | None = None,
         disk: int | None = None,
+        progress: Progress | None = None,
     ) -> api.Registered:
         """Queue a model's translation to ONNX, or return the existing one. Use `follow` to wait for it.
 
-        Raises Invalid for an unsupported opset, and Conflict if the model is unfinished or revoked.
+        Raises Invalid for an unsupported opset, a `file` that is no model, or `requirements` that can't be resolved.
+        Raises Conflict if the model is unfinished or revoked.
 
         Args:
             model: A reference to a trained or imported model.
@@ -42,11 +47,19 @@ class Translation(Registration):
                 `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.
             max_loss: With `float16` or `int8`: fail if the loss exceeds this share, such as 0.01.
             file: The model's file or folder, if the asset has several. Default: `onnx/model.onnx`.
+            requirements: A file with packages to load the model with. Default for pickles: those that saved them.
             allow_revoked: Accept a revoked model or example.
             seconds: The time limit of each run. The default limits depend on the model and the machine.
             memory: The memory limit of each run, in bytes.
             disk: The disk limit of each run, in bytes.
         """
+        from polyshare.client import translation_packages
+
+        progress, document = progress or default_progress(), self.document(model)
+        if requirements is None:
+            packages = translation_packages.of_pickle(self, document, file, progress)
+        else:
+            packages = translation_packages.of_file(self, document, file, Path(requirements), progress)
         if example is not None and Path(example).exists():
             example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
         reference = None if example is None else str(example)
@@ -57,6 +70,7 @@ class Translation(Registration):
             dtype=dtype,
             max_loss=max_loss,
             file=file,
+            packages=packages,
             allow_revoked=allow_revoked,
             seconds=seconds,
             memory=memory,

@@ -23,6 +23,7 @@ from polyshare.domain.assets import Action, Caller, Kind, Role, State
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Erased, Invalid
+from polyshare.jobs.channels import PACKAGES
 from polyshare.operations.access import organisation_of, partner_of, requester
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
@@ -42,8 +43,9 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     """Translate a model to ONNX. Returns the translation, and False if an equal one already existed.
 
     A failed translation is repeated. Raises NotFound, Conflict if the model is not trained yet, and Invalid if no
-    translator supports its framework or the opset.
+    translator supports its framework or the opset, or `file` is no model.
     """
+    from polyshare.pickles import versions
     from polyshare.sandbox.environment import resolve
     from polyshare.translation.options import REDUCED, Options
     from polyshare.translation.translators import GATE, named
@@ -64,19 +66,28 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
                 connection,
                 sa.select(assets)
                 .join(parents, parents.c.parent == assets.c.id)
-                .where(parents.c.asset == model.id, assets.c.kind == Kind.DATASET)
+                .where(parents.c.asset == model.id, assets.c.kind == Kind.DATASET, parents.c.role != PACKAGES)
                 .where(assets.c.erased.is_(None), readable(caller, now))
                 .order_by(parents.c.role != "test", parents.c.position),
             )  # its rows are inputs of the comparison, if the caller has read access
-        limits = job_limits.requested(connection, ports.settings, body, [one.id for one in (model, dataset) if one])
     Options(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
     if body.dtype in REDUCED and dataset is None:
         raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
-    translator = named(_framework(model))
+    translator = named(_framework(ports, model, body.file))
     if body.opset is not None and body.opset > translator.opset:
         raise Invalid(
             f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
         )
+    with ports.catalogue.reading() as connection:
+        packages = body.packages
+        if packages is None and translator.environment in versions.TRANSLATORS:
+            trained_with = sa.select(assets.c.id).join(parents, parents.c.parent == assets.c.id)
+            trained_with = trained_with.where(parents.c.asset == model.id, parents.c.role == PACKAGES)
+            packages = connection.scalar(trained_with.where(assets.c.erased.is_(None), readable(caller, now)))
+        inputs = {"model": model, **({"dataset": dataset} if dataset else {})}
+        if packages is not None:
+            inputs[PACKAGES] = usable_parent(connection, caller, packages, Kind.DATASET, now, body.allow_revoked)
+        limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
     environment, opset = resolve(translator.environment), body.opset or translator.opset
     request: dict[str, Any] = {
         "schema": "polyshare/translation/1",
@@ -87,10 +98,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         **({"file": body.file} if body.file else {}),
         **({"max_loss": body.max_loss} if body.max_loss is not None else {}),
         **({"example": True} if body.example is not None else {}),
-        "inputs": {
-            "model": commitment_of(model),
-            **({"dataset": commitment_of(dataset)} if dataset is not None else {}),
-        },
+        "inputs": {role: commitment_of(one) for role, one in inputs.items()},
         "limits": limits,
         "allow_revoked": body.allow_revoked,
     }
@@ -108,10 +116,8 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             return progress(ports, other.id), False
     if partner is None:
         organisation_of(caller, model.organisation)
-    linked = [(model.id, "model")]
-    if dataset is not None:
-        linked.append((dataset.id, "dataset"))
-    choices = hashlib.sha256(repr([request.get(name) for name in _DECISIVE]).encode()).hexdigest()
+    linked = [(one.id, role) for role, one in inputs.items()]
+    choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked]).encode()).hexdigest()
     registration = Registration(organisation=model.organisation)
     declaration = Declaration(
         Kind.TRANSLATION,
@@ -128,7 +134,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             **({PARTNER: partner} if partner else {}),
         },
         # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
-        once=f"translate:{model.id}:{choices}:{dataset and dataset.id}:{len(others)}",
+        once=f"translate:{model.id}:{choices}:{len(others)}",
     )
     return declare(ports, caller, declaration, None), True
 
@@ -180,7 +186,11 @@ def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
     return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
 
 
-def _framework(model: Asset) -> str | None:
-    """The model's framework according to its metadata."""
-    document = model.result_metadata or model.metadata
-    return str(Metadata.from_json(document).values().get("framework") or "") or None
+def _framework(ports: Ports, model: Asset, file: str | None) -> str | None:
+    """The model's framework according to its metadata, else to its files. A training has searched them already."""
+    from polyshare.operations.registration.frameworks import detect_stored
+
+    if file:
+        return detect_stored(ports, model, file)
+    stated = str(Metadata.from_json(model.result_metadata or model.metadata).values().get("framework") or "")
+    return stated or (detect_stored(ports, model, None) if model.kind == Kind.IMPORTED_MODEL else None)
