@@ -29,6 +29,7 @@ BENCHES = (
     "pages",
     "proofs",
     "translation",
+    "pretrained",
     "tables",
     "jobs",
 )

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import onnx
 import onnx.inliner  # onnx does not import it
 from onnx import ModelProto, TensorProto, helper
-from onnx_graph import graphs
+from onnx_graph import graphs, tensors
+from weights import DATA, MAX_BYTES, Weights
 
-MAX_BYTES = 2**31 - 1  # protobuf's limit; external data would bypass it and is refused
 MAX_MESSAGES = 2_000_000
 MAX_DEPTH = 8  # of nested subgraphs or types
 MAX_IR, MAX_OPSET, MAX_ML_OPSET = 13, 26, 5  # supported by ONNX Runtime 1.31.1
@@ -34,15 +36,20 @@ class Refused(Exception):
     """The file is not accepted; the message says why and what to do."""
 
 
-def admit(data: bytes) -> ModelProto:
-    """Parse an untrusted ONNX file without running any of it. Raises Refused."""
-    if len(data) > MAX_BYTES:
-        raise Refused(f"the ONNX file has {len(data)} bytes, over the limit of {MAX_BYTES}")
+def admit(file: Path, weights: Weights) -> ModelProto:
+    """Parse an untrusted ONNX file without running any of it; its large tensors go to `weights`. Raises Refused.
+
+    The external data of 0.candidate.onnx are in 0.model.onnx.data.
+    """
+    if file.stat().st_size > MAX_BYTES:
+        raise Refused(f"the ONNX file has {file.stat().st_size} bytes, over the limit of {MAX_BYTES}")
+    data = file.read_bytes()
     _check_nesting(data)
     try:
         model = onnx.load_model_from_string(data)
     except Exception as error:
         raise Refused("the file is not ONNX: it does not parse as a protobuf of onnx.ModelProto") from error
+    del data
     if not model.graph.node and not model.graph.output:
         raise Refused("the file is not ONNX, or an empty model: it has no nodes and no outputs")
     if len(model.training_info):
@@ -58,6 +65,12 @@ def admit(data: bytes) -> ModelProto:
     model.ir_version = max(8, helper.find_min_ir_version_for(list(model.opset_import), True))
     if model.ir_version > MAX_IR:
         raise Refused(f"its operator sets need IR version {model.ir_version}: ask for a lower opset")
+    for tensor in tensors(model.graph):
+        _check_tensor(tensor)
+    try:
+        weights.detach(model, file.parent, "".join(file.stem.rpartition(".")[:2]))
+    except ValueError as error:
+        raise Refused(str(error)) from error
     return model
 
 
@@ -87,25 +100,13 @@ def _check_graph(graph: onnx.GraphProto) -> None:
             )
         if node.op_type in RANDOM:
             raise Refused(f"operator {node.op_type!r} draws random numbers: its outputs can't be compared")
-        for attribute in node.attribute:
-            tensors = [attribute.t] if attribute.HasField("t") else []
-            sparse = [attribute.sparse_tensor] if attribute.HasField("sparse_tensor") else []
-            for one in (*sparse, *attribute.sparse_tensors):
-                tensors += [one.values, one.indices]
-            for tensor in (*tensors, *attribute.tensors):
-                _check_tensor(tensor)
-    for tensor in graph.initializer:
-        _check_tensor(tensor)
-    for one in graph.sparse_initializer:
-        _check_tensor(one.values)
-        _check_tensor(one.indices)
 
 
 def _check_tensor(tensor: TensorProto) -> None:
-    if tensor.data_location == TensorProto.EXTERNAL or len(tensor.external_data):
-        raise Refused(
-            f"the tensor {tensor.name[:100]!r} keeps its data in another file: save the model as a single file"
-        )
+    is_external = tensor.data_location == TensorProto.EXTERNAL
+    files = [entry.value for entry in tensor.external_data if entry.key == "location"]
+    if (is_external or tensor.external_data) and not (is_external and files == [DATA]):
+        raise Refused(f"the tensor {tensor.name[:100]!r} keeps its data in another file than {DATA}")
 
 
 def _check_nesting(data: bytes) -> None:

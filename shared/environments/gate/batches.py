@@ -30,12 +30,20 @@ class Batches:
         self.plan: list[dict[str, Any]] = []
 
     def add(
-        self, columns: Columns, origins: list[str], *, uncast_of: str | None = None, again_of: Sequence[str] = ()
+        self,
+        columns: Columns,
+        origins: list[str],
+        *,
+        uncast_of: str | None = None,
+        again_of: Sequence[str] = (),
+        names: Sequence[str] = (),
     ) -> None:
+        """`names` say where each row is from, without quoting it."""
         name = f"b{len(self.plan):05d}"
         for key, array in columns.items():
             self.arrays[f"{name}/{key}"] = array
         self.plan.append({"batch": name, "origins": origins, "uncast_of": uncast_of, "again_of": list(again_of)})
+        self.plan[-1]["names"] = list(names)
 
     def again(self, batches: list[str], names: list[str]) -> None:
         """Send the rows of these batches again, as one batch."""
@@ -44,7 +52,7 @@ class Batches:
 
     def cut(self, signature: Signature, columns: Columns, origins: list[str], sizes: tuple[int, ...]) -> list[slice]:
         """Add rows in batches of these sizes, or of the model's own, filling up the last. Returns the rows of each."""
-        sizes = (signature.batch,) if signature.batch else sizes
+        sizes = (signature.batch,) if signature.batch else tuple(map(signature.at_once, sizes))
         count, at = len(origins), 0
         found: list[slice] = []
         while at < count:
@@ -59,7 +67,7 @@ class Batches:
 def make(signature: Signature, test: Columns | None, seed: int, rows: int | None) -> Batches:
     """All batches of the first round. `test` has the registered test rows, not yet cast."""
     random = np.random.Generator(np.random.PCG64(seed))
-    limit = max(MIN_ROWS, MAX_CELLS // max(1, signature.width))
+    limit = max(MIN_ROWS, MAX_CELLS // signature.cost)
     if signature.batch:
         limit = max(MIN_ROWS, min(limit, MAX_FIXED_BATCHES * signature.batch))
     pieces: list[tuple[str, Columns]] = []
@@ -84,13 +92,16 @@ def make(signature: Signature, test: Columns | None, seed: int, rows: int | None
     positions = (np.cumsum([origin == "test" for origin in origins]) - 1)[order]
     cut = batches.cut(signature, pool, shuffled, SIZES)
     if uncast is not None:
+        for plan, rows_of in zip(batches.plan, cut, strict=True):
+            places = zip(shuffled[rows_of], chosen[positions[rows_of]], strict=True)
+            plan["names"] = [f"registered row {at + 1}" if origin == "test" else "" for origin, at in places]
         for plan, rows_of in list(zip(batches.plan, cut, strict=True))[0 if signature.batch else len(SIZES) - 1 :]:
             _add_uncast(batches, signature, plan, uncast, positions[rows_of])
     for variant in range(1, signature.variants):
         other = signature.variant(variant)
         size = max(REFUSABLE_ROWS, count // 8)
         batches.cut(other, generated(other, size, random), ["random"] * size, (1, 64))
-    for origin, columns in refusable(signature, signature.batch or REFUSABLE_ROWS, random):
+    for origin, columns in refusable(signature, signature.batch or signature.at_once(REFUSABLE_ROWS), random):
         count = len(next(iter(columns.values())))
         batches.cut(signature, columns, [origin] * count, (count,))
     _add_again(batches, signature, len(cut), names)
@@ -107,7 +118,7 @@ def _add_again(batches: Batches, signature: Signature, count: int, names: list[s
     rows = 0
     chosen: list[str] = []
     for one in batches.plan[: 1 if signature.batch else count]:
-        if rows >= AGAIN_ROWS or (len(chosen) > 4 and rows * signature.width > AGAIN_CELLS):
+        if rows >= AGAIN_ROWS or (len(chosen) > 4 and rows * signature.cost > AGAIN_CELLS):
             break
         rows += len(one["origins"])
         chosen.append(one["batch"])

@@ -6,15 +6,20 @@ those inside trees are covered by the range of their thresholds.
 
 from __future__ import annotations
 
+import tempfile
+from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
 import numpy as np
 import onnx
 import onnxruntime
 from batches import Batches
+from canonical import canonical
 from compare import feed
 from onnx import ModelProto, TensorProto, helper, numpy_helper
 from rows import Columns, Signature, generated
+from weights import Weights
 
 COMPARISONS = {"Equal", "Greater", "GreaterOrEqual", "Less", "LessOrEqual"}
 ORDINARY = {"test", "random", "edge"}  # origins of inputs that the model must answer
@@ -26,29 +31,14 @@ MARGIN = 1.05  # how far beyond the change of the outcome a row goes, so that ro
 MAX_COMPARISONS = 200
 
 
-def cover(model: ModelProto, signature: Signature, batches: Batches, seed: int) -> list[str]:
-    """Add inputs that take further branches. Returns the comparisons that still have a single outcome, as text."""
-    branches = _Branches(model)
-    for one in batches.plan:
-        if not branches.missing():
-            break
-        if ORDINARY.issuperset(one["origins"]) and one["origins"] and not one["uncast_of"]:
-            branches.watch(
-                {value["name"]: batches.arrays[f"{one['batch']}/{value['name']}"] for value in signature.inputs}
-            )
-    rows = branches.search(signature, seed)
-    if rows is not None:
-        batches.add(rows, ["branch"] * len(next(iter(rows.values()))))
-    return branches.describe()
-
-
-class _Branches:
+class Branches:
     """The comparisons of a model and their outcomes so far."""
 
-    def __init__(self, model: ModelProto) -> None:
+    def __init__(self, model: ModelProto, weights: Weights) -> None:
         self.nodes = _comparisons(model)[:MAX_COMPARISONS]
         self.seen = {node.output[0]: {False: False, True: False} for node in self.nodes}
-        self._constants = {one.name: one for one in model.graph.initializer}
+        self._constants = {one.name: one for one in model.graph.initializer if not one.external_data}
+        self._inputs = [value.name for value in model.graph.input]
         if self.nodes:
             probe = ModelProto()
             probe.CopyFrom(model)
@@ -57,9 +47,19 @@ class _Branches:
             options = onnxruntime.SessionOptions()
             options.intra_op_num_threads = options.inter_op_num_threads = 1
             options.log_severity_level = 3
-            self._session = onnxruntime.InferenceSession(
-                probe.SerializeToString(), options, providers=["CPUExecutionProvider"]
-            )
+            with tempfile.TemporaryDirectory() as folder:  # the canonical form has only the nodes before comparisons
+                weights.save(ModelProto.FromString(canonical(probe)), path := Path(folder, "probe.onnx"))
+                with suppress(Exception):  # then the whole model fails too, with a better message
+                    self._session = onnxruntime.InferenceSession(path, options, providers=["CPUExecutionProvider"])
+
+    def cover(self, signature: Signature | None, batches: Batches, seed: int) -> list[str]:
+        """Add inputs that take further branches. Returns the comparisons that still have a single outcome, as text."""
+        for one in batches.plan:
+            if self.missing() and ORDINARY.issuperset(one["origins"]) and one["origins"] and not one["uncast_of"]:
+                self.watch({name: batches.arrays[f"{one['batch']}/{name}"] for name in self._inputs})
+        if signature and (rows := self.search(signature, seed)):
+            batches.add(rows, ["branch"] * len(next(iter(rows.values()))))
+        return self.describe()
 
     def watch(self, columns: Columns) -> None:
         """Note the outcomes on a batch."""
@@ -75,7 +75,7 @@ class _Branches:
             missing = self.missing()
             if not missing:
                 break
-            ordinary = generated(signature, ROWS, random)
+            ordinary = generated(signature, signature.at_once(ROWS), random)
             wide = {
                 one["name"]: _widened(signature, one, ordinary[one["name"]], factor, random) for one in signature.inputs
             }

@@ -243,7 +243,8 @@ def _free_names(graph: GraphProto) -> set[str]:
 
 def _plain_tensor(tensor: TensorProto) -> TensorProto:
     """The tensor without name and documentation, with numbers as raw little-endian bytes."""
-    out = numpy_helper.from_array(numpy_helper.to_array(tensor)) if tensor.data_type != TensorProto.STRING else None
+    has_numbers = tensor.data_type != TensorProto.STRING and not tensor.external_data  # see weights.py
+    out = numpy_helper.from_array(numpy_helper.to_array(tensor)) if has_numbers else None
     if out is None or out.data_type != tensor.data_type:
         out = TensorProto()
         out.CopyFrom(tensor)

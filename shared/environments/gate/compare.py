@@ -11,7 +11,8 @@ import numpy as np
 import onnxruntime
 from rows import Columns
 
-MAX_ERRORS = 5
+JUDGED = ("test", "random", "edge", "branch", "searched")  # origins, apart from rows that a model may refuse
+MAX_ERRORS, MAX_NAMED = 5, 8
 KEPT = 16  # rows with the largest differences, where the search continues
 
 
@@ -50,16 +51,27 @@ class Comparison:
         self.settled = False  # a row of a continuous output is outside, so the search can end
         self.worst: list[tuple[float, Columns]] = []  # rows with the largest differences, in descending order
         self._outside: tuple[list[Columns], list[Columns]] = [], []  # some rows outside the tolerance; edge cases apart
+        self._ahead: list[_Batch] = []
+        self._differing: dict[str, bool] = {}  # the names of rows without agreement, and whether they are generated
+
+    def ahead(self, plan: list[dict[str, Any]], inputs: Any) -> None:
+        """Answer the next round's batches now, while the native model answers them too."""
+        self._ahead = [_Batch(one, inputs, self.session, self.outputs) for one in plan]
 
     def add(self, plan: list[dict[str, Any]], inputs: Any, native: Any, errors: dict[str, str]) -> None:
         """Add a round: inputs by `batch/input`, native answers by `batch/output`, native errors by batch.
 
         Raises ValueError if the native answers are malformed.
         """
-        batches = [_Batch(one, inputs, native, errors, self.session, self.outputs) for one in plan]
+        if not self._ahead:
+            self.ahead(plan, inputs)
+        batches, self._ahead = self._ahead, []
         by_name = {batch.name: batch for batch in batches}
         for batch in batches:
+            batch.add_native(native, errors, list(self.measures))
             batch.count(self.answered, self.errors)
+            if not batch.both:
+                self._name(batch, np.flatnonzero(np.isin(batch.origins, JUDGED)))
         if not self.ratios:
             for name, one in self.measures.items():
                 one.scale_from([b.pair(name) for b in batches if b.origins and b.both and not b.uncast_of])
@@ -92,9 +104,17 @@ class Comparison:
             "native_refusals": errors["native"],
             "onnx_failures": errors["onnx"],
             "ratios": self.ratios,
+            "differing": sorted(self._differing, key=self._differing.__getitem__)[:MAX_NAMED],
             "stability": self.stability,
             "outputs": [one.report() for one in self.measures.values()],
         }
+
+    def _name(self, batch: _Batch, rows: np.ndarray) -> None:
+        first, array = next(iter(batch.inputs.items()))
+        for row in rows:
+            name = batch.names[row] if row < len(batch.names) else ""
+            origin = batch.origins[row]
+            self._differing[name or f"{origin} {first} of shape {list(array.shape)}"] = origin != "test"
 
     def _compare_again(self, batch: _Batch, earlier: list[_Batch]) -> None:
         """Count the rows that the native model answered differently before."""
@@ -114,9 +134,7 @@ class Comparison:
         """Measure a batch and keep its worst rows. Returns its largest ratio over continuous outputs."""
         count = len(batch.origins)
         smooth, any_of = np.zeros(count), np.zeros(count)
-        judged = np.array(
-            [origin in ("test", "random", "edge", "branch", "searched") for origin in batch.origins], dtype=bool
-        )
+        judged = np.isin(batch.origins, JUDGED)
         for name, one in self.measures.items():
             scores = self.scores_of.get(name)
             native_scores = batch.native[scores] if scores is not None and batch.native is not None else None
@@ -133,6 +151,7 @@ class Comparison:
                 self.worst.append((float(smooth[row]), batch.row(row)))
         self.worst.sort(key=lambda one: -one[0])
         del self.worst[KEPT:]
+        self._name(batch, np.flatnonzero((any_of > 1) & judged))
         for row in np.flatnonzero((any_of > 1) & judged):
             pile = self._outside[batch.origins[row] == "edge"]
             if len(pile) < KEPT:
@@ -147,21 +166,16 @@ class _Batch:
         self,
         plan: dict[str, Any],
         inputs: Any,
-        native: Any,
-        errors: dict[str, str],
         session: Any,
         outputs: list[dict[str, Any]],
     ) -> None:
-        self.name, self.origins = plan["batch"], plan["origins"]
+        self.name, self.origins, self.names = plan["batch"], plan["origins"], plan["names"]
         self.uncast_of, self.again_of = plan["uncast_of"], plan["again_of"]
         self.two_sided = {one["name"] for one in outputs if one["method"] == "decision_function"}
         self.inputs = {one.name: inputs[f"{self.name}/{one.name}"] for one in session.get_inputs()}
         self.native: dict[str, np.ndarray] | None = None
         self.onnx: dict[str, np.ndarray] | None = None
-        self.error_native = str(errors[self.name])[:300] if self.name in errors else ""
-        self.error_onnx = ""
-        if not self.error_native:
-            self.native = {one["name"]: self._native(native, one["name"]) for one in outputs}
+        self.error_native = self.error_onnx = ""
         if not self.origins:
             self.error_onnx = _error_in_own_process(session, self.inputs)
             self.onnx = None if self.error_onnx else {}
@@ -171,6 +185,11 @@ class _Batch:
                 self.onnx = {one["name"]: np.asarray(a) for one, a in zip(outputs, answers, strict=True)}
             except Exception as error:  # ONNX Runtime's own errors have no common class
                 self.error_onnx = f"{type(error).__name__}: {error}"[:300]
+
+    def add_native(self, native: Any, errors: dict[str, str], outputs: list[str]) -> None:
+        self.error_native = str(errors[self.name])[:300] if self.name in errors else ""
+        if not self.error_native:
+            self.native = {name: self._native(native, name) for name in outputs}
 
     @property
     def both(self) -> bool:

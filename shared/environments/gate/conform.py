@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 from admit import Refused
 from compare import Comparison
-from providers import ProviderSession, Target, load, runtime
+from providers import ProviderSession, Target, runtime
 
 
 def main() -> None:
@@ -36,7 +36,7 @@ def main() -> None:
 
 def conform(model: Path, signature: dict[str, Any], options: dict[str, Any], expected: Path) -> dict[str, Any]:
     plan, errors = (json.loads((expected / f"{name}.json").read_text("utf-8")) for name in ("plan", "errors"))
-    opened = ProviderSession(load(model), Target(options["provider"], options["options"], options["allow_cpu"]))
+    opened = ProviderSession(model, Target(options["provider"], options["options"], options["allow_cpu"]))
     comparison = Comparison(opened.session, signature, signature, options["tolerances"])
     with (
         np.load(expected / "inputs.npz", allow_pickle=False) as inputs,

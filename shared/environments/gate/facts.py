@@ -100,6 +100,12 @@ class _Flow:
                 uses.setdefault(one, []).append(name)
         # Values that depend on the model's inputs.
         self.from_inputs = _reached([value.name for value in inferred.graph.input], uses)
+        # Floats that only count booleans, such as the sum of an attention mask, have no rounding errors.
+        counts = {name for name, dtype in self.types.items() if dtype == "bool"}
+        for node in inferred.graph.node:
+            if node.op_type in (*MOVES, "ReduceSum") and node.input[0] in counts:
+                counts.update(node.output)
+        self.from_inputs -= counts
 
     def ancestors(self, name: str) -> set[str]:
         """A value and all values that it is computed from."""

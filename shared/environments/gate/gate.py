@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -10,66 +11,118 @@ from typing import Any
 import batches
 import branches
 import facts
+import loss
 import numpy as np
 import onnx
 import onnxruntime
+import reduction
+import sample_batches
 import test_data
-from admit import MAX_BYTES, Refused, admit
+from admit import Refused, admit
 from canonical import canonical
 from compare import feed
-from rows import Signature
+from preprocessing import Preprocessor, Unusable
+from rows import HEAVY, Signature, generated
+from weights import DATA, Weights
+
+MIN_REAL_ROWS = 8  # for a reduced model
+MAX_CALIBRATION = 64  # rows
+
+
+@dataclass(frozen=True)
+class Folders:
+    """The registered data, and the files of the model's preprocessor."""
+
+    test: Path | None = None
+    processor: Path = Path("processor")
+
+
+@dataclass(frozen=True)
+class Inputs:
+    """The first round. Further rows can be generated from `signature`, which a model with a preprocessor lacks."""
+
+    signature: Signature | None
+    batches: batches.Batches
+    summary: str
+    registered: int  # rows
 
 
 @dataclass(frozen=True)
 class Gated:
     """A model that passed the gate."""
 
-    data: bytes  # the canonical file
     facts: dict[str, Any]
     session: onnxruntime.InferenceSession
-    signature: Signature
-    batches: batches.Batches
+    inputs: Inputs
     seed: int
 
 
-def gate(file: Path, signature: dict[str, Any], options: dict[str, Any], test: Path | None) -> Gated:
-    """Check a candidate; raises Refused."""
-    if file.stat().st_size > MAX_BYTES:
-        raise Refused(f"the ONNX file has {file.stat().st_size} bytes, over the limit of {MAX_BYTES}")
-    model = admit(file.read_bytes())
-    try:
-        onnx.checker.check_model(model, full_check=True)
-        data = canonical(model)
-        model = onnx.load_model_from_string(data)
-        onnx.checker.check_model(model, full_check=True)
-        inferred = onnx.shape_inference.infer_shapes(model, check_type=True, strict_mode=True, data_prop=True)
-    except Exception as error:
-        raise Refused(f"the ONNX checker refuses the model: {str(error)[:2000]}") from error
-    found = facts.facts(model, inferred, signature)
+def gate(candidate: Path, target: Path, signature: dict[str, Any], options: dict[str, Any], folders: Folders) -> Gated:
+    """Check a candidate, and write its canonical form to `target`. Raises Refused."""
+    signature = signature | {name: options.get(name) for name in ("example", "rows", "reduced")}
+    weights = Weights()
+    model, found = _checked(admit(candidate, weights), signature)
     if found["opset"]["ai.onnx"] != options["opset"]:
         raise Refused(f"opset {options['opset']} was requested, but the model has {found['opset']['ai.onnx']}")
-    session = open_session(data)
-    known, made, summary = inputs(data, {**signature, "example": options.get("example")}, options.get("rows"), test)
-    _run_once(session, made, is_registered=known.test is not None)
-    found["one_sided"] = branches.cover(model, known, made, seed(data))
-    found["basis"] = known.basis
-    found["canonical_again"] = canonical(model) == data
-    found["test_data"] = summary
-    found["test_rows"] = 0 if known.test is None else len(next(iter(known.test.values())))
-    return Gated(data, found, session, known, made, seed(data))
+    with tempfile.TemporaryDirectory() as name:
+        full = Path(name, "full.onnx")
+        if signature["reduced"]:
+            method = reduction.method(model, signature["reduced"])
+            signature["calibrated"] = method == reduction.STATIC
+            weights.save(model, full)
+            model, found = _checked(_reduced(model, weights, full, signature, folders), signature)
+        weights.save(model, target)
+        comparisons = branches.Branches(model, weights)
+        weights.data.clear()
+        session, start = open_session(target), seed(target)
+        signature["row_size"] = found["row_size"] = _row_size(session, signature)
+        made = inputs(start, signature, folders)
+        _run_once(session, made.batches, is_registered=bool(made.registered))
+        if signature["reduced"]:
+            found["reduction"] = {
+                "dtype": signature["reduced"],
+                "method": method,
+                "calibrated": signature["calibrated"],
+                "size": _size(target),
+                "float32_size": _size(full),
+                "milliseconds": loss.milliseconds(session, made.batches),
+                "float32_milliseconds": loss.milliseconds(open_session(full), made.batches),
+            }
+    found["one_sided"] = comparisons.cover(made.signature, made.batches, start)
+    found["basis"] = made.signature.basis if made.signature else "data" if made.registered else "none"
+    found |= {"test_data": made.summary, "test_rows": made.registered}
+    return Gated(found, session, made, start)
 
 
-def inputs(
-    data: bytes, signature: dict[str, Any], rows: int | None, test: Path | None
-) -> tuple[Signature, batches.Batches, str]:
-    """The signature with the registered rows, the batches of inputs, and a summary of the registered data.
+def inputs(seed: int, signature: dict[str, Any], folders: Folders, *, calibration: bool = False) -> Inputs:
+    """The inputs for the comparison, or for a `calibration`. The same arguments give the same rows. Raises Refused."""
 
-    The same file, signature and test data always give the same inputs. Raises Refused.
-    """
+    def chosen(count: int, summary: str) -> np.ndarray:
+        """A loss is never measured on the rows that the model was calibrated with."""
+        if signature.get("reduced") and count < MIN_REAL_ROWS and not signature.get("certified"):
+            raise Refused(
+                f"the loss of {signature['reduced']} is measured on at least {MIN_REAL_ROWS} real rows (the data: "
+                f"{summary}): add --example FILE with more"
+            )
+        step = max(3, count // MAX_CALIBRATION)
+        return np.flatnonzero(((np.arange(count) % step == 0) & bool(signature.get("calibrated"))) == calibration)
+
+    test, rows = folders.test, signature.get("rows")
+    if signature.get("processing"):
+        model = Preprocessor(folders.processor, signature["processing"])
+        real, count, summary = sample_batches.registered(model, signature, test) if test else ([], 0, "none")
+        real = [real[at] for at in chosen(len(real), summary)]
+        try:
+            return Inputs(None, sample_batches.make(model, signature["inputs"], real, seed, rows), summary, count)
+        except Unusable as error:
+            raise Refused(str(error)) from error
     Signature.of(signature, None)  # refuses a bad signature before test data are read
-    registered, summary = test_data.read(test, signature) if test else (None, "none")
-    known = Signature.of(signature, registered)
-    return known, batches.make(known, registered, seed(data), rows), summary
+    table, summary = test_data.read(test, signature) if test else (None, "none")
+    count = len(next(iter(table.values()))) if table else 0
+    if len(kept := chosen(count, summary)) < count and table:
+        table = {name: array[kept] for name, array in table.items()}
+    known = Signature.of(signature, table)
+    return Inputs(known, batches.make(known, table, seed, rows), summary, count)
 
 
 def save(arrays: dict[str, Any], path: Path) -> None:
@@ -78,12 +131,13 @@ def save(arrays: dict[str, Any], path: Path) -> None:
         np.savez(file, **arrays)
 
 
-def seed(data: bytes) -> int:
+def seed(path: Path) -> int:
     """The seed of all generated inputs, from the canonical file."""
-    return int.from_bytes(hashlib.sha256(data).digest()[:8], "big")
+    with path.open("rb") as file:
+        return int.from_bytes(hashlib.file_digest(file, "sha256").digest()[:8], "big")
 
 
-def open_session(data: bytes) -> onnxruntime.InferenceSession:
+def open_session(data: bytes | Path) -> onnxruntime.InferenceSession:
     """Open a model in ONNX Runtime on the CPU, with one thread for reproducible sums. Raises Refused."""
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = options.inter_op_num_threads = 1
@@ -97,6 +151,53 @@ def open_session(data: bytes) -> onnxruntime.InferenceSession:
     if session.get_providers() != ["CPUExecutionProvider"]:
         raise Refused(f"ONNX Runtime fell back to {session.get_providers()}")
     return session
+
+
+def _checked(model: onnx.ModelProto, signature: dict[str, Any]) -> tuple[onnx.ModelProto, dict[str, Any]]:
+    """The canonical form of a model, and its facts."""
+    try:
+        onnx.checker.check_model(model, full_check=True)
+        data = canonical(model)
+        model = onnx.load_model_from_string(data)
+        onnx.checker.check_model(model, full_check=True)
+        inferred = onnx.shape_inference.infer_shapes(model, check_type=True, strict_mode=True, data_prop=True)
+    except Exception as error:
+        raise Refused(f"the ONNX checker refuses the model: {str(error)[:2000]}") from error
+    return model, {**facts.facts(model, inferred, signature), "canonical_again": canonical(model) == data}
+
+
+def _reduced(
+    model: onnx.ModelProto, weights: Weights, full: Path, signature: dict[str, Any], folders: Folders
+) -> onnx.ModelProto:
+    if signature["reduced"] == "float16":
+        reduction.to_float16(model, weights)
+        return model
+    weights.data.clear()
+    rows = None
+    if signature["calibrated"]:
+        made = inputs(0, signature, folders, calibration=True).batches
+        rows = (columns for *_, columns in loss.real_rows(open_session(full), made))
+    with tempfile.TemporaryDirectory() as folder:
+        reduction.to_int8(full, Path(folder, "model.onnx"), rows)
+        return admit(Path(folder, "model.onnx"), weights)
+
+
+def _size(path: Path) -> int:
+    return sum(one.stat().st_size for one in (path, path.with_name(DATA)) if one.exists())
+
+
+def _row_size(session: onnxruntime.InferenceSession, signature: dict[str, Any]) -> int:
+    """The numbers in the inputs and outputs of a row, if they are so many that batches must be small; else 0."""
+    if signature.get("processing"):
+        return 0
+    known = Signature.of(signature, None)
+    rows = known.batch or 1
+    try:
+        answers = session.run(None, feed(generated(known, rows, np.random.default_rng(0))))
+    except Exception:  # it may need rows like the registered ones; the comparison reports failures
+        answers = []
+    size = known.width + sum(int(np.size(one)) for one in answers) // rows
+    return size if size >= HEAVY else 0
 
 
 def _run_once(session: onnxruntime.InferenceSession, made: batches.Batches, *, is_registered: bool) -> None:

@@ -1,5 +1,5 @@
 """Serves requests of the trusted side: checks an ONNX file, compares answers, locates a disagreement.
-`main.py --requests FOLDER [--test FOLDER] --out FOLDER`
+`main.py --requests FOLDER [--test FOLDER] --processor FOLDER --out FOLDER`
 
 Request n is a file n.json with the field "do", and files n.<name>. Its answer, in the out folder, is n.json, which is
 written last, and files n.<name>:
@@ -10,6 +10,7 @@ written last, and files n.<name>:
 | compare | answers.npz, errors.json (the native answers to inputs.npz) | {"measures": …, "more": …} |
 | find | stages.npz (intermediate values of the native model for inputs.npz) | {"first": the first disagreement} |
 
+Large tensors of both ONNX files can be in model.onnx.data. `processor` has the tokenizer or preprocessor, if any.
 If the user's example can't be read, the answer to "gate" is {"unreadable": reason}.
 If "more" is not empty, there are new inputs.npz: of the requested round of the search ("search"), or rows outside the
 tolerance, for "find" ("where").
@@ -28,12 +29,14 @@ from pathlib import Path
 from typing import Any
 
 import disagreement
+import loss
 import numpy as np
 from admit import Refused
 from batches import Batches
 from compare import Comparison
-from gate import Gated, gate, save
+from gate import Folders, Gated, gate, save
 from search import searched
+from weights import DATA
 
 from polyshare.data.report import Unreadable
 
@@ -44,10 +47,11 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--requests", required=True)
     parser.add_argument("--test")
+    parser.add_argument("--processor", required=True)
     parser.add_argument("--out", required=True)
     args = parser.parse_args()
     requests, out = Path(args.requests), Path(args.out)
-    work = _Work(requests, Path(args.test) if args.test else None, out)
+    work = _Work(requests, Folders(Path(args.test) if args.test else None, Path(args.processor)), out)
     number = 0
     try:
         while True:
@@ -58,6 +62,8 @@ def main() -> None:
                 part.write_text(json.dumps(answer, allow_nan=False), "utf-8")
                 os.rename(part, out / f"{number}.json")
                 number += 1
+                if "facts" in answer and not ended:
+                    work.comparison.ahead(work.inputs.plan, work.inputs.arrays)
             elif ended:
                 return
             else:
@@ -70,8 +76,8 @@ def main() -> None:
 class _Work:
     """The state between requests."""
 
-    def __init__(self, requests: Path, test: Path | None, out: Path) -> None:
-        self.requests, self.test, self.out = requests, test, out
+    def __init__(self, requests: Path, folders: Folders, out: Path) -> None:
+        self.requests, self.folders, self.out = requests, folders, out
         self.options: dict[str, Any] = {}
         self.document: dict[str, Any] = {}
         self.gated: Gated
@@ -86,34 +92,45 @@ class _Work:
         self.options = json.loads(self._file(number, "options.json").read_text("utf-8"))
         self.document = json.loads(self._file(number, "signature.json").read_text("utf-8"))
         try:
-            self.gated = gate(self._file(number, "candidate.onnx"), self.document, self.options, self.test)
+            candidate = self._file(number, "candidate.onnx")
+            self.gated = gate(candidate, self.out / "model.onnx", self.document, self.options, self.folders)
         except Refused as error:
             return {"refused": str(error)[:4000]}
         except Unreadable as error:
             return {"unreadable": str(error)[:4000]}
         self.comparison = Comparison(self.gated.session, self.document, self.gated.facts, self.options["tolerances"])
-        (self.out / f"{number}.model.onnx").write_bytes(self.gated.data)
-        self._send(number, self.gated.batches)
+        for name in ("model.onnx", DATA):
+            if (self.out / name).exists():
+                (self.out / name).rename(self.out / f"{number}.{name}")
+        self._send(number, self.gated.inputs.batches)
         return {"facts": self.gated.facts}
 
     def _compare(self, number: int, request: dict[str, Any]) -> dict[str, Any]:
         errors = json.loads(self._file(number, "errors.json").read_text("utf-8"))
         with np.load(self._file(number, "answers.npz"), allow_pickle=False) as answers:
             self.comparison.add(self.inputs.plan, self.inputs.arrays, answers, errors)
+            measures, signature = self.comparison.report(), self.gated.inputs.signature
+            if self.options.get("reduced"):
+                real, outputs = measures["answered"]["test"], self.document["outputs"]
+                if real["both"] == real["rows"]:
+                    measures["losses"] = loss.losses(self.gated.session, self.inputs, answers, outputs)
         more = ""
+        if signature is None or self.options.get("reduced"):
+            return {"measures": measures, "more": more}
         if request["search"] is not None and not self.comparison.settled:
-            batches = searched(self.gated.signature, self.comparison.worst, self.gated.seed, request["search"])
+            batches = searched(signature, self.comparison.worst, self.gated.seed, request["search"])
             more = "search" if batches.plan else ""
         if not more and self.comparison.outside:
-            batches = disagreement.sample(self.gated.signature, self.comparison.outside)
+            batches = disagreement.sample(signature, self.comparison.outside)
             more = "where"
         if more:
             self._send(number, batches)
-        return {"measures": self.comparison.report(), "more": more}
+        return {"measures": measures, "more": more}
 
     def _find(self, number: int, _request: dict[str, Any]) -> dict[str, Any]:
         with np.load(self._file(number, "stages.npz"), allow_pickle=False) as stages:
-            first = disagreement.first_disagreement(self.gated.data, self.inputs, stages, self.options["tolerances"])
+            data = (self.out / "0.model.onnx").read_bytes()
+            first = disagreement.first_disagreement(data, self.inputs, stages, self.options["tolerances"])
         return {"first": first}
 
     def _send(self, number: int, inputs: Batches) -> None:

@@ -8,6 +8,7 @@ import numpy as np
 
 ULPS = {"float16": np.int16, "float32": np.int32, "float64": np.int64}
 LEAST_PROBABILITY = 0.05  # the least scale of probabilities: ONNX Runtime's own Sigmoid has errors of 2e-7
+PIECE = 2**16  # numbers of a row that are compared at once
 MAX_ULPS = 2**53 - 1  # the largest integer that JSON carries exactly
 
 
@@ -38,7 +39,8 @@ class Output:
         shapes = {native.shape[1:] for native, _ in pairs}
         targets = self.output["method"] == "predict" and len(shapes) == 1 and len(min(shapes)) == 1
         sizes = []
-        for native, _ in pairs:
+        for whole, _ in pairs:
+            native = whole if targets else whole.ravel()[:: whole.size // 2**22 | 1]  # a sample of millions
             numbers = native.astype(np.float64) if native.dtype.kind in "fiub" else np.zeros(native.shape)
             numbers = numbers if targets else numbers.reshape(-1, 1)
             finite = np.isfinite(numbers)
@@ -118,9 +120,27 @@ class Output:
                 lost = np.isnan(scores).reshape(len(scores), -1).any(axis=1)
                 onnx = np.where(lost.reshape(-1, *[1] * (onnx.ndim - 1)), native, onnx)
             return self._compare_labels(into, native, onnx, scores, each)
-        a = native.astype(np.float64).reshape(len(native), -1)
-        b = onnx.astype(np.float64).reshape(len(onnx), -1)
-        small = self.tolerance["absolute"] * (self.scale if len(self.scale) == a.shape[1] else self.scale.max())
+        a, b = native.reshape(len(native), -1), onnx.reshape(len(onnx), -1)
+        scale = self.scale if len(self.scale) == a.shape[1] else self.scale.max()
+        small = np.broadcast_to(self.tolerance["absolute"] * scale, a.shape[1])
+        worst, nonfinite = np.zeros(len(a)), np.zeros(len(a), dtype=bool)
+        for piece in (slice(at, at + PIECE) for at in range(0, a.shape[1], PIECE)):
+            ratios, odd = self._compare_numbers(into, a[:, piece], b[:, piece], small[piece], judge_nan=judge_nan)
+            worst, nonfinite = np.maximum(worst, ratios), nonfinite | odd
+        into["rows_outside"] += int((worst > 1).sum()) * each
+        into["nonfinite_differs"] += int(nonfinite.sum()) * each
+        if self.classes is None and self.output["role"] == "scores" and native.ndim > 1 and native.shape[-1] > 1:
+            self.has_classes = True
+            differ, tied = self._largest_scores(native, onnx)
+            into["labels_differ"] += differ * each
+            into["labels_tied"] += tied * each
+        return worst
+
+    def _compare_numbers(
+        self, into: dict[str, Any], native: np.ndarray, onnx: np.ndarray, small: np.ndarray, *, judge_nan: bool
+    ) -> tuple[np.ndarray, np.ndarray]:
+        """For each row: its largest ratio, and whether NaN or infinities differ."""
+        a, b = native.astype(np.float64), onnx.astype(np.float64)
         with np.errstate(all="ignore"):
             same = (a == b) | (np.isnan(a) & np.isnan(b))
             finite = np.isfinite(a) & np.isfinite(b)
@@ -130,25 +150,17 @@ class Output:
             relative = np.where(finite & (gap > 0), gap / np.abs(a), 0.0)
             if not judge_nan:
                 ratios[np.isnan(a)] = 0.0
-        worst = ratios.max(axis=1, initial=0.0)
-        into["rows_outside"] += int((worst > 1).sum()) * each
-        into["nonfinite_differs"] += int((~same & ~finite).any(axis=1).sum()) * each
         into["max_absolute"] = max(into["max_absolute"], _largest(gap[finite]))
         # Relative differences and ULP are meaningless near zero, so they count only above the absolute tolerance.
         ordinary = finite & (np.abs(a) > small)
         into["max_relative"] = max(into["max_relative"], _largest(relative[ordinary]))
-        into["max_ulp"] = max(into["max_ulp"], _ulps(a[ordinary], onnx.reshape(a.shape)[ordinary]))
-        if self.classes is None and self.output["role"] == "scores" and native.ndim > 1 and native.shape[-1] > 1:
-            self.has_classes = True
-            differ, tied = self._largest_scores(native, onnx)
-            into["labels_differ"] += differ * each
-            into["labels_tied"] += tied * each
-        return worst
+        into["max_ulp"] = max(into["max_ulp"], _ulps(a[ordinary], onnx[ordinary]))
+        return ratios.max(axis=1), np.asarray((~same & ~finite).any(axis=1))
 
     def _compare_labels(
         self, into: dict[str, Any], native: np.ndarray, onnx: np.ndarray, scores: np.ndarray | None, each: int
     ) -> np.ndarray:
-        differ = (_texts(native) != _texts(onnx)).reshape(len(native), -1).any(axis=1)
+        differ = (texts_of(native) != texts_of(onnx)).reshape(len(native), -1).any(axis=1)
         tied = self._tied(differ, native, onnx, scores)
         into["labels_differ"] += int(differ.sum()) * each
         into["labels_tied"] += int(tied.sum()) * each
@@ -163,7 +175,7 @@ class Output:
             return tied
         index = {label: i for i, label in enumerate(classes)}
         for row in np.flatnonzero(differ):
-            both = [index.get(str(_texts(one)[row].item())) for one in (native, onnx)]
+            both = [index.get(str(texts_of(one)[row].item())) for one in (native, onnx)]
             best = float(scores[row].max())
             if None not in both and np.isfinite(best):
                 tied[row] = best - min(float(scores[row][one]) for one in both) <= self._gap_of_tie(best)
@@ -171,11 +183,11 @@ class Output:
 
     def _largest_scores(self, native: np.ndarray, onnx: np.ndarray) -> tuple[int, int]:
         """The number of rows whose largest score belongs to another class, and of those among them that are tied."""
-        a = native.astype(np.float64).reshape(len(native), -1, native.shape[-1])
-        b = onnx.astype(np.float64).reshape(a.shape)
+        a = native.reshape(len(native), -1, native.shape[-1])
+        b = onnx.reshape(a.shape)
         chosen = b.argmax(axis=-1)
         differ = a.argmax(axis=-1) != chosen
-        best = a.max(axis=-1)
+        best = a.max(axis=-1).astype(np.float64)
         with np.errstate(all="ignore"):
             tied = best - np.take_along_axis(a, chosen[..., np.newaxis], axis=-1)[..., 0] <= self._gap_of_tie(best)
         rows = differ.any(axis=1)
@@ -199,7 +211,7 @@ def _is_text(array: np.ndarray) -> bool:
     return array.dtype.kind in "OSUT"
 
 
-def _texts(labels: np.ndarray) -> np.ndarray:
+def texts_of(labels: np.ndarray) -> np.ndarray:
     """Labels as text: 3, 3.0 and "3" are the same label."""
     if labels.dtype.kind == "b":
         return labels.astype(np.int64).astype(str)

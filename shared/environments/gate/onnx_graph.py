@@ -31,3 +31,14 @@ def graphs(graph: GraphProto) -> list[GraphProto]:
             for attribute in node.attribute:
                 waiting += [attribute.g] if attribute.HasField("g") else attribute.graphs
     return found
+
+
+def tensors(graph: GraphProto) -> list[TensorProto]:
+    """All constants of a graph, of its nodes and of its subgraphs. The graph's own initializers come first."""
+    inner = graphs(graph)
+    found = [tensor for one in inner for tensor in one.initializer]
+    sparse = [tensor for one in inner for tensor in one.sparse_initializer]
+    for attribute in (attribute for one in inner for node in one.node for attribute in node.attribute):
+        found += [attribute.t, *attribute.tensors]
+        sparse += [attribute.sparse_tensor, *attribute.sparse_tensors]
+    return found + [tensor for one in sparse for tensor in (one.values, one.indices)]

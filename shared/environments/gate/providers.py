@@ -36,15 +36,14 @@ class Target:
 class ProviderSession:
     """A session, and `nodes`: provider, name and operator of each node after the basic optimisations."""
 
-    def __init__(self, model: onnx.ModelProto, target: Target) -> None:
+    def __init__(self, path: Path, target: Target) -> None:
         """Raises Refused if the provider is not in this build or can't start here, or does not support some nodes."""
         there = onnxruntime.get_available_providers()
         if target.provider not in there:
             raise Refused(f"this build, {runtime()}, has no {target.provider}; it has {', '.join(sorted(there))}")
         if target.provider == "CUDAExecutionProvider":
             onnxruntime.preload_dlls(directory="")  # CUDA's and cuDNN's libraries, from the environment's wheels
-        name_nodes(model)
-        self._data, self._target = model.SerializeToString(), target
+        self._data, self._folder, self._target = _named(path), path.parent, target
         strict = target.provider != CPU and not target.allow_cpu
         try:
             self.session = self._open(strict=strict)
@@ -72,6 +71,7 @@ class ProviderSession:
         options.enable_profiling = True
         options.profile_file_prefix = "/tmp/profile"  # noqa: S108, the sandbox's own
         options.add_session_config_entry("session.record_ep_graph_assignment_info", "1")
+        options.add_session_config_entry("session.model_external_initializers_file_folder_path", str(self._folder))
         if strict:
             options.add_session_config_entry("session.disable_cpu_ep_fallback", "1")
         wanted: list[Any] = [(self._target.provider, self._target.options)]
@@ -98,14 +98,6 @@ class ProviderSession:
         )
 
 
-def load(path: Path) -> onnx.ModelProto:
-    """Parse an ONNX file without running or checking it."""
-    try:
-        return onnx.load_model_from_string(path.read_bytes())
-    except Exception as error:  # protobuf has no public error class
-        raise Refused("the file is not ONNX: it does not parse as a protobuf of onnx.ModelProto") from error
-
-
 def runtime() -> str:
     """The package and version of ONNX Runtime."""
     return f"{onnxruntime.package_name} {onnxruntime.__version__}"
@@ -117,10 +109,15 @@ def shorten(error: Exception) -> str:
     return text if len(text) <= _MAX_MESSAGE else f"… {text[-_MAX_MESSAGE:]}"
 
 
-def name_nodes(model: onnx.ModelProto) -> None:
-    """Name unnamed nodes by operator and number: canonical files have no names."""
+def _named(path: Path) -> bytes:
+    """The file with unnamed nodes named by operator and number: canonical files have no names."""
+    try:
+        model = onnx.load_model_from_string(path.read_bytes())
+    except Exception as error:  # protobuf has no public error class
+        raise Refused("the file is not ONNX: it does not parse as a protobuf of onnx.ModelProto") from error
     for number, node in enumerate((node for graph in graphs(model.graph) for node in graph.node), 1):
         node.name = node.name or f"{node.op_type}_{number}"
+    return model.SerializeToString()
 
 
 @contextmanager

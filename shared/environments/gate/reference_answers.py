@@ -16,9 +16,9 @@ from typing import Any
 import branches
 import gate
 import numpy as np
-import onnx
-from admit import Refused
+from admit import Refused, admit
 from compare import feed
+from weights import Weights
 
 
 def main() -> None:
@@ -30,16 +30,20 @@ def main() -> None:
     out = Path(args.out)
     try:
         signature = json.loads(Path(args.signature).read_text("utf-8"))
-        answer(Path(args.onnx).read_bytes(), signature, Path(args.test) if args.test else None, out)
+        answer(Path(args.onnx), signature, Path(args.test) if args.test else None, out)
     except Refused as error:
         (out / "failure").write_text(str(error)[:4000], "utf-8")
         sys.exit(1)
 
 
-def answer(data: bytes, signature: dict[str, Any], test: Path | None, out: Path) -> None:
-    session = gate.open_session(data)
-    known, batches, _ = gate.inputs(data, signature, signature["rows"], test)
-    branches.cover(onnx.load_model_from_string(data), known, batches, gate.seed(data))
+def answer(model: Path, signature: dict[str, Any], test: Path | None, out: Path) -> None:
+    weights, seed = Weights(), gate.seed(model)
+    comparisons = branches.Branches(admit(model, weights), weights)
+    weights.data.clear()
+    session = gate.open_session(model)
+    made = gate.inputs(seed, {**signature, "certified": True}, gate.Folders(test, model.parent))
+    batches = made.batches
+    comparisons.cover(made.signature, batches, seed)
     gate.save(batches.arrays, out / "inputs.npz")
     plan = [one for one in batches.plan if not one["uncast_of"]]  # the others are for the native model
     answers, errors = _run(session, plan, batches.arrays)

@@ -16,6 +16,7 @@ TEXT_LENGTHS = (1, 3, 8, 20)  # words
 ODD_WORDS = ("Größe", "élève", "año", "Привет", "œuvre", "it's", "e-mail", "C++", "3.14", "x", "snake_case", "ÜBER")
 SEPARATORS = (" ", " ", " ", ", ", ". ", " – ", "/", "  ", "\n")
 MAX_WIDTH = 1_000_000  # numbers in a row
+HEAVY, HEAVY_BATCH = 100_000, 7  # from this many numbers in the inputs and outputs of a row, batches are small
 WHOLE_RANGE = ("int8", "uint8")  # without hints, these types get every value
 HINTS = {"range", "between", "categories", "columns", "text"}  # about an input's values
 DTYPES = (
@@ -34,6 +35,7 @@ class Signature:
     sizes: dict[str, tuple[int, ...]]  # of free dimensions, by name
     test: Columns | None  # registered test rows, not yet cast
     which: int = 0  # index into the sizes
+    row_size: int = 0  # of a heavy row
 
     @classmethod
     def of(cls, document: dict[str, Any], test: Columns | None) -> Signature:
@@ -56,7 +58,7 @@ class Signature:
         fixed = {one["shape"][0] for one in inputs if isinstance(one["shape"][0], int)}
         if len(fixed) > 1 or min(fixed, default=1) < 1:
             raise Refused(f"the model's inputs have batches of {sorted(fixed)} rows: they must have the same size")
-        signature = cls(inputs, sizes, test)
+        signature = cls(inputs, sizes, test, row_size=document.get("row_size", 0))
         widest = max(signature.variant(which).width for which in range(signature.variants))
         if widest > MAX_WIDTH:
             raise Refused(f"a row of the model's inputs has {widest} numbers, over the limit of {MAX_WIDTH}")
@@ -86,6 +88,15 @@ class Signature:
     def width(self) -> int:
         """Numbers per row, over all inputs."""
         return sum(math.prod(self.inner(one)) for one in self.inputs)
+
+    def at_once(self, rows: int) -> int:
+        """So many rows for a batch, or fewer if they are heavy."""
+        return min(rows, HEAVY_BATCH) if self.row_size else rows
+
+    @property
+    def cost(self) -> int:
+        """The numbers of a row that limit the count of rows."""
+        return max(1, self.width, self.row_size)
 
     def inner(self, one: dict[str, Any]) -> list[int]:
         """The shape of one row of an input."""

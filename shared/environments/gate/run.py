@@ -17,9 +17,10 @@ from typing import Any
 import input_files
 import numpy as np
 import predictions
+import run_samples
 from admit import Refused
 from gate import save
-from providers import ProviderSession, Target, load, runtime, shorten
+from providers import ProviderSession, Target, runtime, shorten
 
 from polyshare.data.inputs import first_nan
 from polyshare.data.report import Report, Unreadable
@@ -45,9 +46,28 @@ def main() -> None:
 
 
 def run(model: Path, options: dict[str, Any], target: Target, out: Path) -> dict[str, Any]:
-    opened = ProviderSession(load(model), target)
-    session = opened.session
-    report, rules = Report(), options["rules"]
+    opened, report = ProviderSession(model, target), Report()
+    if (files := run_samples.files_of(options)) is not None:
+        found = run_samples.answer(opened, model.parent, files, options, report)
+    else:
+        found = _of_tensors(opened.session, options, report)
+    if options["output"] == "outputs.csv":
+        predictions.write(out / "outputs.csv", found.arrays, found.origins, options["rules"].get("classes", []))
+    elif options["output"]:
+        save(found.arrays, out / "outputs.npz")
+    return {
+        "runtime": runtime(),
+        "seconds": found.seconds,
+        "nodes": opened.nodes,
+        "milliseconds": opened.profile(),
+        "outputs": [_preview(name, array) for name, array in found.arrays.items()],
+        "notices": report.text(),
+        "rows": found.shown,
+    }
+
+
+def _of_tensors(session: Any, options: dict[str, Any], report: Report) -> run_samples.Answers:
+    rules = options["rules"]
     feed = input_files.read(options, session.get_inputs(), report)
     if rules.get("refuses_nan") and (row := first_nan(feed.arrays.values())) is not None:
         raise Refused(f"{feed.gap(row)} has no value, and this model needs one")
@@ -60,18 +80,7 @@ def run(model: Path, options: dict[str, Any], target: Target, out: Path) -> dict
     classes = rules.get("classes", [])
     if classes and "label" not in arrays and [one.shape[1:] for one in arrays.values()] == [(len(classes),)]:
         arrays["label"] = np.array(classes)[next(iter(arrays.values())).argmax(1)]
-    if options["output"] == "outputs.csv":
-        predictions.write(out / "outputs.csv", arrays, feed.origins(), classes)
-    elif options["output"]:
-        save(arrays, out / "outputs.npz")
-    return {
-        "runtime": runtime(),
-        "seconds": seconds,
-        "nodes": opened.nodes,
-        "milliseconds": opened.profile(),
-        "outputs": [_preview(name, array) for name, array in arrays.items()],
-        "notices": report.text(),
-    }
+    return run_samples.Answers(arrays, feed.origins(), seconds)
 
 
 def _answers(session: Any, feed: input_files.Feed) -> dict[str, np.ndarray]:

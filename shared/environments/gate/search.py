@@ -18,7 +18,7 @@ def searched(signature: Signature, worst: list[tuple[float, Columns]], seed: int
     if not parents:
         return batches
     random = np.random.Generator(np.random.PCG64((seed + number + 1) % 2**64))
-    count = max(12, min(ROWS, MAX_CELLS // 8 // max(1, signature.width), (signature.batch or ROWS) * 48))
+    count = max(12, min(ROWS, MAX_CELLS // 8 // signature.cost, (signature.batch or ROWS) * 48))
     decoys = generated(signature, count // 3, random)
     children = _children(signature, parents, count, random, STEPS[number])
     origins = ["searched"] * count + ["random"] * (count // 3)

@@ -8,16 +8,18 @@ from typing import Any
 import numpy as np
 import onnx
 import onnx.inliner  # onnx does not import it
+import onnxruntime
 from harness import Unsupported
 from onnx import ModelProto, TensorProto, helper, numpy_helper
-from onnx_graph import DTYPES, graphs
+from onnx_graph import DTYPES
+from weights import Weights
 
 PASSES = {"Cast", "Identity", "Reshape", "Unsqueeze", "Squeeze", "Flatten", "Transpose"}  # they preserve indices
 HINTS = {"range", "between", "columns", "categories", "text"}  # about the values of an input
 
 
-def load(path: Path) -> ModelProto:
-    """Load a model, including its external data. Raises Unsupported."""
+def load(path: Path, weights: Weights) -> ModelProto:
+    """Load a model; its large tensors go to `weights`. Raises Unsupported."""
     try:
         model = onnx.load(path, load_external_data=False)
     except Exception as error:
@@ -25,35 +27,19 @@ def load(path: Path) -> ModelProto:
     versions = dict.fromkeys((one.domain, one.version) for one in model.opset_import)  # skl2onnx names some twice
     del model.opset_import[:]
     model.opset_import.extend(helper.make_opsetid(*one) for one in versions)
-    for tensor in tensors(model.graph):
-        if tensor.data_location == TensorProto.EXTERNAL:
-            _load_data(tensor, path.parent)
+    try:
+        weights.detach(model, path.parent)
+    except ValueError as error:
+        raise Unsupported(str(error)) from error
     return onnx.inliner.inline_local_functions(model) if len(model.functions) else model
 
 
-def _load_data(tensor: TensorProto, folder: Path) -> None:
-    """Load a tensor's data from another file of the folder."""
-    where = {entry.key: entry.value for entry in tensor.external_data}
-    name = where.get("location", "")
-    path = (folder / name).resolve()
-    if not name or not path.is_relative_to(folder.resolve()) or not path.is_file():
-        raise Unsupported(f"the tensor {tensor.name!r} keeps its data in {name!r}, which is not a file of the model")
-    offset, length = int(where.get("offset", 0)), int(where.get("length", -1))
-    if offset < 0 or length > path.stat().st_size - offset:
-        raise Unsupported(f"the tensor {tensor.name!r} keeps its data beyond the end of {name!r}")
-    with path.open("rb") as file:
-        file.seek(offset)
-        tensor.raw_data = file.read(length)
-    tensor.data_location = TensorProto.DEFAULT
-    del tensor.external_data[:]
-
-
-def tensors(graph: onnx.GraphProto) -> list[TensorProto]:
-    """All constants of a graph, and of its nodes and subgraphs."""
-    inner = graphs(graph)
-    attributes = [attribute for one in inner for node in one.node for attribute in node.attribute]
-    found = [tensor for one in inner for tensor in one.initializer]
-    return found + [tensor for one in attributes for tensor in (one.t, *one.tensors)]
+def session_of(path: Path) -> onnxruntime.InferenceSession:
+    """The original file in ONNX Runtime."""
+    options = onnxruntime.SessionOptions()
+    options.intra_op_num_threads = options.inter_op_num_threads = 1
+    options.log_severity_level = 3
+    return onnxruntime.InferenceSession(path, options, providers=["CPUExecutionProvider"])
 
 
 def fix_inputs(model: ModelProto, stated: list[dict[str, Any]]) -> dict[str, Any]:
@@ -67,6 +53,8 @@ def fix_inputs(model: ModelProto, stated: list[dict[str, Any]]) -> dict[str, Any
         for dim in value.type.tensor_type.shape.dim:
             if dim.dim_value < 0 or dim.dim_param == "?":  # written by PaddlePaddle for a free size
                 dim.Clear()
+            elif dim.dim_param.isdecimal():  # written by transformers for a fixed size
+                dim.dim_value = int(dim.dim_param)
     found: dict[str, Any] = {}
     for value in [one for one in model.graph.input if one.name not in constants]:
         about, dims = described.get(value.name, {}), value.type.tensor_type.shape.dim

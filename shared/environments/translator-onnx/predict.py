@@ -7,19 +7,14 @@ from typing import Any
 
 import harness
 import numpy as np
-import onnx
 import onnx_file
 import onnxruntime
+from weights import Weights
 
 
 def load(folder: Path, file: str) -> harness.Ready:
-    options = onnxruntime.SessionOptions()
-    options.intra_op_num_threads = options.inter_op_num_threads = 1
-    options.log_severity_level = 3
-    model = onnx_file.load(folder / file)
-    data = model.SerializeToString() if _has_other_files(folder / file) else str(folder / file)
-    session = onnxruntime.InferenceSession(data, options, providers=["CPUExecutionProvider"])
-    aborts = bool({"GRU", "LSTM"} & {node.op_type for node in model.graph.node})
+    operators = {node.op_type for node in onnx_file.load(folder / file, Weights()).graph.node}
+    session, aborts = onnx_file.session_of(folder / file), bool({"GRU", "LSTM"} & operators)
     return lambda signature: _answer(session, signature, aborts=aborts)
 
 
@@ -40,10 +35,6 @@ def _answer(session: onnxruntime.InferenceSession, signature: dict[str, Any], *,
         return answers
 
     return answer
-
-
-def _has_other_files(path: Path) -> bool:
-    return any(len(one.external_data) for one in onnx_file.tensors(onnx.load(path, load_external_data=False).graph))
 
 
 def _typed(array: np.ndarray, dtype: str) -> np.ndarray:

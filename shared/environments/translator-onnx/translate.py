@@ -1,19 +1,23 @@
-"""Converts ONNX files to a single file without maps around scores, with the requested operator set."""
+"""Converts ONNX files to the requested operator set, without maps around scores."""
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 import harness
 import onnx
 import onnx_file
+import processing
 from constant_branches import without_known_branches
 from onnx import version_converter
+from weights import Weights
 
 
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
-    model = onnx_file.load(folder / file)
+    weights = Weights()
+    model = onnx_file.load(folder / file, weights)
     version = next((one.version for one in model.opset_import if one.domain in ("", "ai.onnx")), 0)
     producer = " ".join(part for part in (model.producer_name, model.producer_version) if part) or "unknown"
     ir = model.ir_version
@@ -54,7 +58,11 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
         "classes": next(iter(maps.values()), []),
         "native": {"maps": maps, "values": values},
     }
-    return model.SerializeToString(deterministic=True), signature
+    data, session = weights.beside(model, options["out"]), cache(onnx_file.session_of)
+    weights.data.clear()
+    if not values:
+        processing.of_exported(signature, model, options["processor"], lambda x: session(folder / file).run(None, x))
+    return data, signature
 
 
 if __name__ == "__main__":

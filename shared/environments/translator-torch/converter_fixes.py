@@ -47,10 +47,10 @@ def masked_attention(model: ModelProto) -> None:
 
 
 def _with_zeros(softmax: onnx.NodeProto) -> list[onnx.NodeProto]:
-    """The softmax, with zeros for rows of which every number is -∞."""
+    """The softmax, with zeros for rows of which every number is masked: -∞, or the least float32."""
     given, gives = softmax.input[0], softmax.output[0]
     softmax.output[0] = f"{gives}/softmax"
-    values = {"axes": np.array([-1]), "least": np.float32(-np.inf), "nothing": np.float32(0)}
+    values = {"axes": np.array([-1]), "least": np.finfo(np.float32).min, "nothing": np.float32(0)}
     return [
         softmax,
         *(
@@ -60,7 +60,7 @@ def _with_zeros(softmax: onnx.NodeProto) -> list[onnx.NodeProto]:
         helper.make_node("ReduceMax", [given, f"{gives}/axes"], [f"{gives}/largest"], keepdims=1),
         helper.make_node("CastLike", [f"{gives}/least", given], [f"{gives}/least/like"]),
         helper.make_node("CastLike", [f"{gives}/nothing", given], [f"{gives}/nothing/like"]),
-        helper.make_node("Equal", [f"{gives}/largest", f"{gives}/least/like"], [f"{gives}/masked"]),
+        helper.make_node("LessOrEqual", [f"{gives}/largest", f"{gives}/least/like"], [f"{gives}/masked"]),
         helper.make_node("Where", [f"{gives}/masked", f"{gives}/nothing/like", f"{gives}/softmax"], [gives]),
     ]
 

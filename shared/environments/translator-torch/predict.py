@@ -7,9 +7,14 @@ from typing import Any
 
 import harness
 import loading
+import pretrained
+import torch
 
 
 def load(folder: Path, file: str) -> harness.Ready:
+    if (folder / file).is_dir():
+        model = pretrained.load(folder / file)
+        return lambda _: lambda arrays: model.call(model.module, {k: torch.from_numpy(v) for k, v in arrays.items()})
     early = loading.load(folder, file, {}) if loading.kind_of(folder / file) in loading.SELF_DESCRIBING else None
 
     def ready(signature: dict[str, Any]) -> harness.Answer:

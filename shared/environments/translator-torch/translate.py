@@ -1,4 +1,4 @@
-"""Converts PyTorch models, and Keras models on PyTorch, to ONNX (harness.translate)."""
+"""Converts PyTorch models, also those of Keras, transformers and timm, to ONNX (harness.translate)."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import linecache
 import logging
 import re
 import warnings
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,11 @@ import graph
 import harness
 import loading
 import onnx
+import onnx_ir
+import pretrained_export
+import processing
 import torch
+import weights
 from torch.export import Dim
 
 NEWEST_EXPORTED, NEWEST_TRACED = 24, 20  # opsets of PyTorch 2.13's two exporters
@@ -27,18 +32,31 @@ _PYTORCH = str(Path(torch.__file__).parent)
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
     logging.disable(logging.WARNING)
     opset = options["opset"]
-    loaded = loading.load(folder, file, options["stated"])
-    dtype = graph.float_type(loaded.inputs, options["dtype"])
-    converted, way = _converted(loaded, opset)
+    converted, signature = (_of_folder if (folder / file).is_dir() else _of_file)(folder, file, options)
     if [one.version for one in converted.opset_import if one.domain == ""] != [opset]:
         raise harness.Unsupported(
             f"torch.onnx can't write this model with opset {opset}: choose one of 18 to {NEWEST_TRACED}"
         )
+    graph.check_operators(converted, "torch.onnx")
+    dtype = graph.float_type(signature["inputs"], options["dtype"])
+    signature |= {"translator": "torch", "dtype": dtype, "dtype_reason": "the model's own"}
+    return converted.SerializeToString(deterministic=True), signature
+
+
+def _of_folder(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, dict[str, Any]]:
+    try:
+        exported, signature = pretrained_export.export(folder / file, options["processor"], options["opset"])
+    except torch.onnx.errors.OnnxExporterError as error:
+        raise harness.Unsupported(_reason(error)) from error
+    return _without_weights(exported, options["out"]), signature
+
+
+def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, dict[str, Any]]:
+    loaded = loading.load(folder, file, options["stated"])
+    converted, way = _converted(loaded, options["opset"], options["out"])
     converter_fixes.rounding(converted)
     converter_fixes.masked_attention(converted)
-    graph.check_operators(converted, "torch.onnx")
     signature = {
-        "translator": "torch",
         "framework": "pytorch",
         "framework_version": torch.__version__,
         "converter": way,
@@ -46,19 +64,24 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
         "model": loaded.kind,
         "loaded_by": loaded.loaded_by,
         "untrusted_types": loaded.untrusted,
-        "dtype": dtype,
-        "dtype_reason": "the model's own",
         **graph.interface(converted, loaded.inputs, loaded.outputs, "forward", options["stated"]),
         "sizes": loaded.sizes,
         "limits": loaded.limits,
         "native": {key: options["stated"].get(key) for key in ("inputs", "source", "class", "arguments")},
     }
-    return converted.SerializeToString(deterministic=True), signature
+    processing.of_exported(signature, converted, options["processor"], lambda arrays: loaded.call([*arrays.values()]))
+    return converted, signature
 
 
-def _converted(loaded: loading.Loaded, opset: int) -> tuple[onnx.ModelProto, str]:
+def _without_weights(model: onnx_ir.Model, out: Path) -> onnx.ModelProto:
+    """The model's protobuf. Its large tensors are written to `out` as external data."""
+    onnx_ir.save(model, out / "candidate.onnx", external_data=weights.DATA, size_threshold_bytes=weights.LARGE)
+    return onnx.load(out / "candidate.onnx", load_external_data=False)
+
+
+def _converted(loaded: loading.Loaded, opset: int, out: Path) -> tuple[onnx.ModelProto, str]:
     """The ONNX model and its exporter. A model that torch.export can't handle is traced, unless that loses a branch."""
-    ways = {"export": (_exported, NEWEST_EXPORTED), "trace": (_traced, NEWEST_TRACED)}
+    ways: dict[str, Any] = {"export": (partial(_exported, out=out), NEWEST_EXPORTED), "trace": (_traced, NEWEST_TRACED)}
     newest = max(ways[way][1] for way in loaded.ways)
     if opset > newest:
         raise harness.Unsupported(f"torch.onnx supports opsets up to {newest} for this model, not {opset}")
@@ -88,7 +111,7 @@ def _reason(error: Exception) -> str:
     return f"torch.onnx can't convert the model: {': '.join(causes)}"[:1000]
 
 
-def _exported(loaded: loading.Loaded, opset: int) -> onnx.ModelProto:
+def _exported(loaded: loading.Loaded, opset: int, out: Path) -> onnx.ModelProto:
     named: dict[str, Any] = {}
     if isinstance(loaded.program, torch.nn.Module):
         # The module has a single parameter: the tuple of its inputs.
@@ -105,7 +128,7 @@ def _exported(loaded: loading.Loaded, opset: int) -> onnx.ModelProto:
         raise
     if named:
         _check_sizes(program.exported_program, loaded)
-    return _named(program.model_proto, loaded)
+    return _named(_without_weights(program.model, out), loaded)
 
 
 def _check_sizes(program: torch.export.ExportedProgram, loaded: loading.Loaded) -> None:

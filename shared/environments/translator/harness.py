@@ -31,12 +31,14 @@ def translate(convert: Callable[[Path, str, dict[str, Any]], tuple[bytes, dict[s
     """`translate.py --model FOLDER --file NAME --options FILE --out FOLDER`: writes candidate.onnx and signature.json.
 
     `convert(folder, file, options)` returns the ONNX file's bytes and the signature. The options have `opset`, `dtype`
-    (or null), and `stated`: the model's own description, as in signature.json.
+    (or null), `stated`: the model's own description, as in signature.json; `processor`: the folder of its tokenizer or
+    preprocessor, or None; and `out`: the folder for external data (weights.py).
     """
     args = _arguments("model", "file", "options", "out")
     out = Path(args.out)
     with _ReportedFailure(out):
         options = json.loads(Path(args.options).read_text("utf-8"))
+        options |= {"out": out, "processor": options.get("processor") and Path(args.model, options["processor"])}
         onnx, signature = convert(Path(args.model), args.file, options)
         (out / "candidate.onnx").write_bytes(onnx)
         (out / "signature.json").write_text(json.dumps(signature), "utf-8")

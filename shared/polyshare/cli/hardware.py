@@ -61,12 +61,15 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
         **arguments: Any,
     ) -> int | None:
         from polyshare.hardware.providers import Target, named
-        from polyshare.hardware.run import LIMITS
+        from polyshare.hardware.run import limits_for
 
         settings = {name: str(value) for name, value in pairs(options, "--option").items()}
         target = Target(named(provider), settings, allow_cpu, gpu)
-        seconds, most = duration(limit) or LIMITS.wall_seconds, size(memory) or LIMITS.memory_bytes
-        limits = replace(LIMITS, wall_seconds=seconds, memory_bytes=most)
+        given = {"wall_seconds": duration(limit), "memory_bytes": size(memory)}
+
+        def limits(model: Path) -> Limits:
+            return replace(limits_for(model), **{name: value for name, value in given.items() if value})
+
         return command(out, target=target, limits=limits, **arguments)
 
     return wrapped
@@ -79,14 +82,14 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
     "inputs",
     multiple=True,
     metavar="[NAME=]FILE",
-    help="Values of one or all inputs: a table, arrays (.npy, .npz, .json), an image, or a folder of these.",
+    help="One or all inputs: a table, texts, arrays (.npy, .npz, .json), an image, a sound, or a folder of these.",
 )
 @click.option(
     "--param",
     "parameters",
     multiple=True,
     metavar="KEY=VALUE",
-    help="How to read a table, such as dates=dmy or sheet=May.",
+    help="How to read a table, such as dates=dmy, sheet=May or text=COLUMN.",
 )
 @click.option(
     "--output",
@@ -105,7 +108,7 @@ def run(
     output: Path | None,
     allow_revoked: bool,
     target: Target,
-    limits: Limits,
+    limits: Callable[[Path], Limits],
 ) -> None:
     """Run an ONNX model on this machine's hardware, and show where each node ran.
 
@@ -126,7 +129,7 @@ def run(
     with _onnx(out, model, allow_revoked) as path, out.steps() as report:
         cache = Layout.find().environments
         ran = run_model(
-            path, files, target, cache=cache, output=output, parameters=stated, limits=limits, progress=report
+            path, files, target, cache=cache, output=output, parameters=stated, limits=limits(path), progress=report
         )
     hardware = target.hardware()
 
@@ -143,7 +146,7 @@ def run(
 @with_json
 @with_attest
 @_on_hardware
-def conform(out: Output, model: str, attest: Attest, target: Target, limits: Limits) -> int:
+def conform(out: Output, model: str, attest: Attest, target: Target, limits: Callable[[Path], Limits]) -> int:
     """Test a translation on this machine's hardware.
 
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
@@ -165,7 +168,9 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Lim
         data = next((one for one in (dataset / "test", dataset / "train", dataset) if one.is_dir()), None)
         with out.steps() as report:
             cache = Layout.find().environments
-            found = run_test(translation, target, data=data, cache=cache, limits=limits, progress=report)
+            found = run_test(
+                translation, target, data=data, cache=cache, limits=limits(translation / "model.onnx"), progress=report
+            )
         statement = statement_of(found, translation, target)
         made = attest(client, document, found.outcome, found.machine, found.detail)
 
@@ -182,7 +187,8 @@ def _translation_of(client: Client, ref: str) -> AssetDocument:
     from polyshare.verify.document import files_of
 
     document = client.document(ref)
-    if document.kind in ("model", "imported_model") and not _onnx_files(document):
+    is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts
+    if document.kind in ("model", "imported_model") and (is_repository or len(_onnx_files(document)) != 1):
         document = client.translation(document) or document
     if len(_onnx_files(document)) != 1:
         names = ", ".join(file.path for file in files_of(document)[:5]) or "none"
@@ -236,8 +242,9 @@ def _print(ran: RunResult, target: Target, hardware: dict[str, str]) -> None:
     echo(f"{done} on {target.provider.execution} in {ran.seconds * 1000:.1f} ms")
     fields([("device", hardware["device"]), ("driver", hardware["driver"]), ("runtime", ran.runtime)])
     counted = Counter((node.provider, node.operator) for node in ran.nodes)
-    echo()
-    table(["NODES", "OPERATOR", "RAN ON"], [(n, operator, where) for (where, operator), n in counted.most_common()])
+    if not ran.rows:
+        echo()
+        table(["NODES", "OPERATOR", "RAN ON"], [(n, name, where) for (where, name), n in counted.most_common()])
     elsewhere = [node.name for node in ran.nodes if node.provider != target.provider.execution]
     if elsewhere:
         more = f" and {len(elsewhere) - _MOST_NAMED} more" if len(elsewhere) > _MOST_NAMED else ""
@@ -251,7 +258,12 @@ def _print(ran: RunResult, target: Target, hardware: dict[str, str]) -> None:
         )
         for o in ran.outputs
     ]
-    table(["OUTPUT", "TYPE", "VALUES"], rows)
+    if ran.rows:
+        table([name.upper() for name in ran.rows[0]], [list(row.values()) for row in ran.rows])
+        if hidden := ran.outputs[0].shape[0] - len(ran.rows):
+            echo(f"and {hidden:,} more: --output FILE.csv saves all")
+    else:
+        table(["OUTPUT", "TYPE", "VALUES"], rows)
     print_data_report(ran.notices)
 
 

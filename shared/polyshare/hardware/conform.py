@@ -22,6 +22,7 @@ from polyshare.sandbox import environment
 from polyshare.sandbox import run as sandbox
 from polyshare.sandbox.limits import Limits
 from polyshare.translation import agreement, certificate
+from polyshare.translation.runs import DATA
 from polyshare.translation.translators import GATE
 from polyshare.transport.hashing import hash_file
 
@@ -89,12 +90,16 @@ def conform(
     hashed = hash_file(model)
     if known.onnx.digest not in (str(hashed.digest), former_digest(hashed.parts)):
         raise Mismatch(f"{model} is not the file of its certificate ({known.onnx.digest})")
+    if known.onnx.data and not (
+        (folder / DATA).is_file() and str(hash_file(folder / DATA).digest) == known.onnx.data.digest
+    ):
+        raise Mismatch(f"{folder / DATA} is not the file of its certificate ({known.onnx.data.digest})")
     signature = _signature(known)
     cpu, pinned = (environment.resolve(name) for name in (GATE, target.provider.environment))
     with Workbench(environment.prepare(cpu, cache, progress), limits) as bench:
         progress("generating the certificate's inputs and answering them on the CPU")
         rows = {"test": bench.add(data, "test")} if data is not None and known.inputs.test_rows else {}
-        files = {"onnx": bench.add(model, "model.onnx"), "signature": bench.write("signature.json", signature)}
+        files = {"onnx": bench.add_model(model), "signature": bench.write("signature.json", signature)}
         expected = bench.collect(bench.run("reference_answers.py", **files, **rows), _FILES)
         digest = str(hash_file(expected / "inputs.npz").digest)
         prepared = environment.prepare(pinned, cache, progress)
@@ -102,7 +107,7 @@ def conform(
             progress(f"answering them on {target.provider.execution}")
             options = {**program_options(target), "tolerances": msgspec.to_builtins(known.tolerances)}
             arguments = {
-                "onnx": other.add(model, "model.onnx"),
+                "onnx": other.add_model(model),
                 "signature": other.write("signature.json", signature),
                 "options": other.write("options.json", options),
                 "expected": other.add(expected, "expected"),
@@ -130,7 +135,8 @@ def _certificate(path: Path) -> certificate.Certificate:
     if not path.is_file():
         raise Invalid("there is no certificate.json beside the model: only translations by polyshare have one")
     known = read_certificate(path)
-    agreement.tightened(msgspec.to_builtins(known.tolerances))  # a registry could have loosened them
+    widest = agreement.PRETRAINED if known.processing else agreement.TOLERANCES
+    agreement.tightened(msgspec.to_builtins(known.tolerances), widest)  # a registry could have loosened them
     if known.most_affected > agreement.MAX_AFFECTED:
         raise Invalid(f"the certificate accepts differences on {known.most_affected:.1%} of the inputs")
     return known
@@ -149,6 +155,8 @@ def _signature(known: certificate.Certificate) -> dict[str, Any]:
         "sizes": known.inputs.sizes,
         **known.rules(),
         "rows": known.inputs.rows,
+        "row_size": known.inputs.row_size,
+        "calibrated": known.reduction and known.reduction.calibrated,
         "classes": [],
     }
 

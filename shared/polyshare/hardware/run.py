@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -18,7 +18,8 @@ from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Mount, Prepared, Run, ignore_log
 from polyshare.translation import certificate, untrusted_files
-from polyshare.translation.runs import MAX_ARRAYS, MAX_JSON
+from polyshare.translation.recognition.pretrained import PROCESSOR
+from polyshare.translation.runs import DATA, MAX_ARRAYS, MAX_JSON
 
 LIMITS = Limits(memory_bytes=4 * 1024**3, processes=2048, wall_seconds=600)
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
@@ -49,6 +50,8 @@ class Report(msgspec.Struct, frozen=True):
                 msgspec.structs.force_setattr(self, name, plain(value))
             elif isinstance(value, list) and value and isinstance(value[0], str):
                 msgspec.structs.force_setattr(self, name, [plain(text) for text in value])
+            elif isinstance(value, list) and value and isinstance(value[0], dict):
+                msgspec.structs.force_setattr(self, name, [{plain(k): plain(v) for k, v in d.items()} for d in value])
 
 
 class Node(Report, frozen=True):
@@ -75,6 +78,7 @@ class RunResult(Report, frozen=True):
     milliseconds: dict[str, float]  # by provider
     outputs: list[OutputPreview]
     notices: list[str] = []  # about how the inputs were read
+    rows: list[dict[str, str]] = []  # the first texts, images or sounds, with their results in words
 
 
 def run(
@@ -103,13 +107,27 @@ def run(
         progress(f"running on {target.provider.execution}")
         out = bench.run(
             "run.py",
-            onnx=bench.add(model, "model.onnx"),
+            onnx=bench.add_model(model),
             options=bench.write("options.json", program_options(target) | options),
         )
         ran = bench.read(out / "ran.json", RunResult)
         if output is not None:
             shutil.move(bench.collect(out, [saved]) / saved, output)
     return ran
+
+
+def limits_for(model: Path) -> Limits:
+    """The default limits, which follow the model's size."""
+    size = sum(path.stat().st_size for path in (model, *_companions(model)))
+    seconds = LIMITS.wall_seconds * (1 + size // 2**26)
+    return replace(LIMITS, memory_bytes=LIMITS.memory_bytes + 5 * (size >> 26 << 26), wall_seconds=seconds)
+
+
+def _companions(model: Path) -> list[Path]:
+    """The files beside a model that belong to it. The model itself can't name others."""
+    listed = (_rules(model).get("processing") or {}).get("files", [])
+    names = {DATA, f"{model.name}.data", f"{model.name}_data", *filter(PROCESSOR.fullmatch, listed)}
+    return [path for path in map(model.with_name, sorted(names)) if path.is_file()]
 
 
 def _rules(model: Path) -> dict[str, Any]:
@@ -163,6 +181,7 @@ class Workbench:
     def add(self, path: Path, name: str) -> str:
         """Add a copy of a file or folder, readable in the sandbox; returns its path there."""
         target = self._work / name
+        target.parent.mkdir(exist_ok=True)
         if path.is_dir():
             shutil.copytree(path, target, copy_function=shutil.copyfile)
         else:
@@ -171,6 +190,12 @@ class Workbench:
             one.chmod(0o755 if one.is_dir() else 0o644)
         self._mounts.append(Mount(target, f"{_IN}/{name}"))
         return f"{_IN}/{name}"
+
+    def add_model(self, model: Path) -> str:
+        """Add an ONNX file with its external data and its preprocessor; returns its path in the sandbox."""
+        for path in _companions(model):
+            self.add(path, f"model/{path.name}")
+        return self.add(model, "model/model.onnx")
 
     def write(self, name: str, document: object) -> str:
         """Add a JSON document; returns its path in the sandbox."""

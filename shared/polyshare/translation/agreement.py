@@ -12,7 +12,8 @@ from polyshare.domain import decoding
 from polyshare.errors import Invalid
 
 # `agrees_on_generated_inputs`: nothing is known of the values that the model is used on.
-Verdict = Literal["agrees", "agrees_except", "agrees_on_generated_inputs", "disagrees"]
+# `approximates`: a model in float16 or int8, whose loss is measured.
+Verdict = Literal["agrees", "agrees_except", "agrees_on_generated_inputs", "approximates", "disagrees"]
 
 JUDGED = (
     "test",
@@ -47,6 +48,8 @@ TOLERANCES: Mapping[str, Tolerance] = {
     "float32": Tolerance(absolute=2e-5, relative=1e-4),
     "float64": Tolerance(absolute=1e-9, relative=1e-8),
 }
+# Rounding errors grow in the many layers of a pretrained model. docs/agreement.md has the measured ones.
+PRETRAINED: Mapping[str, Tolerance] = {**TOLERANCES, "float32": Tolerance(absolute=5e-4, relative=1e-4)}
 REPEATED = "when they are repeated: it depends on chance, the time or earlier calls"
 REGROUPED = "in a larger batch: it depends on the number of rows, or on other rows"
 MOST_TIED = 0.1  # share of test and random rows whose label differs because the native scores are tied
@@ -115,6 +118,26 @@ class Output(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return self.role == "label" or self.dtype == "string"
 
 
+class Loss(msgspec.Struct, frozen=True):
+    """How an output of a reduced model differs from the native one on registered rows."""
+
+    output: str
+    rows: int
+    labels: int  # one for each row or token; 0 if the output has no classes
+    labels_changed: int
+    relative_error: float | None  # |onnx − native| / |native| in the Euclidean norm, over all rows
+    cosine: float | None  # the mean over the rows
+
+    @property
+    def share(self) -> float:
+        return self.labels_changed / self.labels if self.labels else self.relative_error or 0.0
+
+    def __str__(self) -> str:
+        if self.labels:
+            return f"{self.labels_changed} of {self.labels} labels of {self.output!r} change on {self.rows} real rows"
+        return f"the relative error of {self.output!r} on {self.rows} real rows; cosine {self.cosine or 0:.4f}"
+
+
 class Measured(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The gate's measures over all rounds of inputs."""
 
@@ -124,6 +147,8 @@ class Measured(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ratios: list[float]  # per round, the largest difference of a judged row as a multiple of the tolerance
     outputs: list[Output]
     stability: Stability = Stability(0, 0, 0)
+    differing: list[str] = []  # some inputs without agreement, by their place
+    losses: list[Loss] = []
 
 
 class Bound(msgspec.Struct, frozen=True):
@@ -139,18 +164,8 @@ class Bound(msgspec.Struct, frozen=True):
 
 def judge(measured: Measured, most_affected: float) -> tuple[Verdict, list[str]]:
     """The verdict, and the reasons for it if the translation does not agree everywhere."""
-    reasons: list[str] = []
+    reasons = _unanswered(measured)
     excepted: list[str] = []
-    compared = 0
-    for origin, one in measured.answered.items():
-        if origin in JUDGED:
-            compared += one.both
-            if one.onnx_failed:
-                reasons.append(f"ONNX Runtime failed on {one.onnx_failed} of {one.rows} {origin} rows")
-            if one.native_refused and origin in ("test", "random", "edge", "again"):
-                reasons.append(f"the native model refused {one.native_refused} of {one.rows} {origin} rows")
-    if compared < MIN_ROWS:
-        reasons.append(f"only {compared} rows were answered by both: at least {MIN_ROWS} are needed")
     continuous_scores = any(o.role == "scores" and not o.jumps for o in measured.outputs)
     for output in measured.outputs:
         judged = {origin: m for origin, m in output.by_origin.items() if origin in output.judged}
@@ -181,6 +196,38 @@ def judge(measured: Measured, most_affected: float) -> tuple[Verdict, list[str]]
     if reasons:
         return "disagrees", reasons
     return ("agrees_except", excepted) if excepted else ("agrees", [])
+
+
+def judge_loss(measured: Measured, max_loss: float | None) -> tuple[Verdict, list[str]]:
+    """The verdict on a reduced model, and its loss or the reasons for a refusal."""
+    reasons = _unanswered(measured)
+    for output in measured.outputs:
+        usual = [m for origin, m in output.by_origin.items() if origin in ("test", "random")]
+        if count := sum(m.nonfinite_differs + m.shape_differs for m in usual):
+            reasons.append(f"output {output.name!r} is not finite, or has another shape, on {count} rows")
+    if measured.stability.repeated:
+        reasons.append(f"the model answers rows differently {REPEATED}")
+    if reasons or not measured.losses:
+        return "disagrees", reasons
+    worst = max(measured.losses, key=lambda one: one.share)
+    if max_loss is not None and worst.share > max_loss:
+        return "disagrees", [f"the loss is {worst.share:.3g}, over --max-loss {max_loss:g} ({worst})"]
+    return "approximates", [f"the loss is {worst.share:.3g} ({worst})"]
+
+
+def _unanswered(measured: Measured) -> list[str]:
+    reasons: list[str] = []
+    compared = 0
+    for origin, one in measured.answered.items():
+        if origin in JUDGED:
+            compared += one.both
+            if one.onnx_failed:
+                reasons.append(f"ONNX Runtime failed on {one.onnx_failed} of {one.rows} {origin} rows")
+            if one.native_refused and origin in ("test", "random", "edge", "again"):
+                reasons.append(f"the native model refused {one.native_refused} of {one.rows} {origin} rows")
+    if compared < MIN_ROWS:
+        reasons.append(f"only {compared} rows were answered by both: at least {MIN_ROWS} are needed")
+    return reasons
 
 
 def _few(judged: Mapping[str, Measures], most_affected: float) -> bool:
@@ -233,14 +280,14 @@ def lower_bound(agreeing: int, rows: int) -> float:
     return math.floor(low * 1e9) / 1e9
 
 
-def tightened(requested: Mapping[str, object]) -> dict[str, Tolerance]:
+def tightened(requested: Mapping[str, object], defaults: Mapping[str, Tolerance] = TOLERANCES) -> dict[str, Tolerance]:
     """The default tolerances, replaced by the requested ones. Raises Invalid if one of these is looser."""
     try:
         wanted = decoding.convert(requested, dict[str, Tolerance])
     except (msgspec.ValidationError, ValueError) as error:
         raise Invalid(f"tolerances can't be read: {error}") from error
     for precision, one in wanted.items():
-        default = TOLERANCES.get(precision)
+        default = defaults.get(precision)
         if default is None:
             raise Invalid(f"there is no tolerance for {precision[:50]!r}; there are {', '.join(TOLERANCES)}")
         if one.absolute > default.absolute or one.relative > default.relative:
@@ -248,4 +295,4 @@ def tightened(requested: Mapping[str, object]) -> dict[str, Tolerance]:
                 f"the requested tolerance for {precision} is looser than the default "
                 f"(absolute {default.absolute:g}, relative {default.relative:g}): it can only be tightened"
             )
-    return {**TOLERANCES, **wanted}
+    return {**defaults, **wanted}

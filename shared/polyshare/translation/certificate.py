@@ -10,7 +10,7 @@ import rfc8785
 
 from polyshare.domain import decoding
 from polyshare.html_tables import table
-from polyshare.translation.agreement import Answered, Bound, Output, Tolerance, Verdict
+from polyshare.translation.agreement import Answered, Bound, Loss, Output, Tolerance, Verdict
 
 # The limits that every certificate states. docs/agreement.md explains them.
 LIMITS = (
@@ -24,6 +24,7 @@ RUNTIME_ONLY = "An operator belongs to ONNX Runtime, not to the ONNX standard: o
 NAN_OPEN = "Rows with NaN are not judged for outputs behind operators whose answer to NaN is undefined:"
 GENERATED_ONLY = "No registered data could be used, only generated inputs:"
 UNTESTED = "Some comparisons in the graph had the same outcome on all inputs, so their other branch is not tested:"
+SHARED_SCALE = "The loss is measured one row at a time. Rows of a batch share their scales, which changes the answers."
 BATCHWISE = "The model's answer to a row depends on the rest of its batch; so does the translation's."
 
 
@@ -54,6 +55,7 @@ class Onnx(msgspec.Struct, frozen=True):
     opset: dict[str, int]
     operators: dict[str, int]
     parameters: int
+    data: File | None = None  # its external data, above 2 GiB
 
 
 class Converter(msgspec.Struct, frozen=True):
@@ -102,6 +104,43 @@ class Reading(msgspec.Struct, frozen=True):
     decimal: Literal[".", ","] | None = None
 
 
+class Processing(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How texts, images and sounds become the inputs of a pretrained model, and what its outputs mean."""
+
+    task: str
+    takes: list[Literal["text", "image", "sound"]]
+    vocabulary: int
+    max_length: int  # longer texts are cut to so many tokens
+    tested_length: int
+    positions: int = 0  # the model's longest sequence of tokens
+    files: list[str] = []  # of the tokenizer or preprocessor: unchanged copies of the model's, beside the ONNX file
+    pad: int = 0  # numbers of tokens
+    end: int | None = None
+    decoder_start: int | None = None
+    prefix: str = ""  # of each text
+    lower: bool = False
+    timm: dict[str, Any] = {}  # its data configuration
+
+
+class Reduction(msgspec.Struct, frozen=True):
+    """What a model in float16 or int8 gains and loses. Times are for one row on one thread of the gate's CPU."""
+
+    dtype: Literal["float16", "int8"]
+    method: str
+    calibrated: bool  # on registered rows that the loss is not measured on
+    size: int
+    float32_size: int
+    milliseconds: float
+    float32_milliseconds: float
+    loss: float = 0.0  # the largest of any output: the share of changed labels, or without labels the relative error
+    max_loss: float | None = None
+    outputs: list[Loss] = []
+
+    def __str__(self) -> str:
+        sizes = f"{self.size / 1e6:.4g} MB instead of {self.float32_size / 1e6:.4g}"
+        return f"{self.dtype}: {sizes}; {self.milliseconds:g} ms a row instead of {self.float32_milliseconds:g}"
+
+
 class Searched(msgspec.Struct, frozen=True):
     """The search for disagreement, round by round."""
 
@@ -139,10 +178,12 @@ class Inputs(msgspec.Struct, frozen=True):
     searched: Searched | None = None
     reading: Reading | None = None
     example: bool = False  # whether the user chose the registered data, instead of the model's own dataset
+    row_size: int = 0  # numbers in a row's inputs and outputs, if they are so many that batches are small
+    differing: list[str] = []  # some inputs without agreement, by their place
 
 
 class Certificate(msgspec.Struct, frozen=True):
-    """Measures, method and verdict. It has no times: the same translation gives the same bytes."""
+    """Measures, method and verdict. The same translation gives the same bytes, except for a reduction's times."""
 
     model: Native
     onnx: Onnx
@@ -159,6 +200,8 @@ class Certificate(msgspec.Struct, frozen=True):
     first_disagreement: Disagreement | None = None  # if it could be located
     schema: Literal["polyshare/agreement/3"] = "polyshare/agreement/3"
     classes: list[str | int | float] = []  # in the order of the model's scores
+    processing: Processing | None = None
+    reduction: Reduction | None = None
 
     def rules(self) -> dict[str, Any]:
         """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
@@ -172,6 +215,8 @@ class Certificate(msgspec.Struct, frozen=True):
             "ranges": {one.name: one.hints.get("range") for one in self.inputs.signature},
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
             "classes": self.classes or labels,
+            "processing": self.processing,
+            "reduced": self.reduction and self.reduction.dtype,
         }
         return dict(msgspec.to_builtins(found))
 

@@ -38,6 +38,7 @@ class Converted(msgspec.Struct, frozen=True):
     stages: bool = False  # whether predict.py can return intermediate values
     native: dict[str, Any] = {}  # passed from translate.py to predict.py
     features: list[str] = []  # the names of the columns that the model was fitted on, if it keeps them
+    processing: certificate.Processing | None = None
 
     def encoding(self, described: translators.Signature) -> list[certificate.Feature]:
         """The stated encoding, else one that finds the numbers of the only input by their names."""
@@ -60,6 +61,8 @@ class Facts(msgspec.Struct, frozen=True):
     one_sided: list[str]  # comparisons in the graph that had the same outcome on all inputs
     test_data: str
     test_rows: int
+    row_size: int = 0
+    reduction: certificate.Reduction | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +72,7 @@ class Results:
     folder: Path  # the native model's
     native: translators.Native
     model: Path  # the ONNX file
+    data: Path | None  # its external data
     inputs: Path
     facts: Facts
     environments: tuple[str, str]  # of the native model, of the gate
@@ -93,6 +97,11 @@ def certificate_of(
         verdict = "agrees_on_generated_inputs"
     files = sorted(path for path in results.folder.rglob("*") if path.is_file())
     onnx = hash_file(results.model).digest
+    data = _file(results.data, results.data.parent) if results.data else None
+    if reduction := facts.reduction:
+        loss = max((one.share for one in measured.losses), default=0.0)
+        reduction = msgspec.structs.replace(reduction, loss=loss, max_loss=options.max_loss, outputs=measured.losses)
+        reasons = [*reasons, str(reduction)]
     floats = [one["dtype"] for one in converted.inputs if str(one["dtype"]).startswith("float")]
     return certificate.Certificate(
         model=certificate.Native(
@@ -104,7 +113,7 @@ def certificate_of(
             loaded_by=converted.loaded_by,
             untrusted_types=converted.untrusted_types[:1000],
         ),
-        onnx=certificate.Onnx(onnx.size, str(onnx), facts.ir, facts.opset, facts.operators, facts.parameters),
+        onnx=certificate.Onnx(onnx.size, str(onnx), facts.ir, facts.opset, facts.operators, facts.parameters, data),
         converter=certificate.Converter(
             translator=converted.translator,
             name=converted.converter,
@@ -129,6 +138,8 @@ def certificate_of(
             searched=results.searched,
             reading=results.native.signature.reading,
             example=options.example,
+            row_size=facts.row_size,
+            differing=[] if reduction else [one[:200] for one in measured.differing[:20]],
         ),
         tolerances=dict(options.tolerances),
         most_affected=options.most_affected,
@@ -139,6 +150,8 @@ def certificate_of(
         limits=[*_limits(facts, measured), *(one[:1000] for one in converted.limits[:20])],
         first_disagreement=results.first,
         classes=converted.classes,
+        processing=converted.processing,
+        reduction=reduction,
     )
 
 
@@ -153,6 +166,8 @@ def _limits(facts: Facts, measured: agreement.Measured) -> list[str]:
         limits.append(f"{certificate.UNTESTED} {'; '.join(facts.one_sided)[:2000]}.")
     if measured.stability.regrouped:
         limits.append(certificate.BATCHWISE)
+    if facts.reduction and "DynamicQuantizeLinear" in facts.operators:
+        limits.append(certificate.SHARED_SCALE)
     if any(name.startswith("com.microsoft.") for name in facts.operators):
         limits.append(certificate.RUNTIME_ONLY)
     return limits
@@ -186,7 +201,11 @@ def metadata_of(document: certificate.Certificate) -> dict[str, str | int | floa
         "max_absolute_difference": max((m.max_absolute for m in judged), default=0.0),
         "test_data": "registered" if document.inputs.test_rows else "generated inputs only",
     }
-    if document.class_agreement:
+    if document.processing:
+        fields["task"] = document.processing.task
+    if document.reduction:
+        fields |= {"loss": document.reduction.loss, "reduction": "; ".join(document.reasons)[:500]}
+    elif document.class_agreement:
         one = document.class_agreement[0]
         fields["class_agreement"] = one.agreeing / one.rows
         fields["class_agreement_lower_bound"] = one.lower_bound

@@ -38,6 +38,10 @@ class Options:
         if not 0 <= self.most_affected <= agreement.MAX_AFFECTED:
             raise Invalid(f"most_affected can only be tightened: 0 to {agreement.MAX_AFFECTED}")
 
+    @property
+    def reduced(self) -> str | None:
+        return self.dtype if self.dtype in REDUCED else None
+
     @classmethod
     def from_json(cls, document: Mapping[str, Any]) -> Options:
         """Read a job document's options; raises Invalid on unknown names and wrong types."""

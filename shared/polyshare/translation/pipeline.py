@@ -6,9 +6,10 @@ between them, and judges the measures.
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
@@ -19,7 +20,8 @@ from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import agreement, certificate, certify, isolated_find, translators, untrusted_files
 from polyshare.translation.options import Options
-from polyshare.translation.runs import MAX_JSON, MAX_ONNX, Execute, Runs, Stopped, TranslationFailed
+from polyshare.translation.recognition import content, pretrained
+from polyshare.translation.runs import DATA, MAX_JSON, Execute, Runs, Stopped, TranslationFailed
 from polyshare.translation.session import Session
 from polyshare.transport.hashing import hash_file
 
@@ -60,7 +62,8 @@ def translate(
     options = options or Options()
     native = find(model, options.file) if options.file else find(model)
     environments = prepare(native.translator.environment), prepare(translators.GATE)
-    runs = Runs(execute, work, model, data, native, *environments, limits or Limits(), concurrent)
+    runs = Runs(execute, work, model, data, native, *environments, limits or Limits(), concurrent, work / "processor")
+    _copy_processor(runs)
     with ExitStack() as stack:
         answers = stack.enter_context(runs.answers("native"))
         gated = _gated(runs, options, stack)
@@ -68,12 +71,16 @@ def translate(
         answers.end()
         measured = compared.measured
         verdict = agreement.judge(measured, options.most_affected)
+        if options.reduced:
+            verdict = agreement.judge_loss(measured, options.max_loss)
         first = None
         if verdict[0] == "disagrees" and compared.outside is not None and gated.converted.stages:
             first = _first_disagreement(runs, gated, compared.outside)
     pinned = environments[0].reference, environments[1].reference
-    results = certify.Results(model, native, gated.model, gated.inputs, gated.facts, pinned, compared.searched, first)
-    document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, options)
+    results = certify.Results(
+        model, native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
+    )
+    document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, gated.options)
     result = work / "result"
     result.mkdir()
     path = result / "certificate.json"
@@ -83,10 +90,22 @@ def translate(
         raise TranslationFailed(f"the signature has a number that JSON can't represent: {error}") from error
     if document.verdict == "disagrees":
         where = f"; the first disagreement is at {first.stage or first.operator}" if first else ""
+        if document.inputs.differing:
+            where += f". Inputs that differ: {'; '.join(document.inputs.differing)}"
         reasons = "; ".join(document.reasons)
         raise TranslationFailed(f"the translation does not agree with the model: {reasons}{where}", path)
-    untrusted_files.copy(gated.model, result / "model.onnx", MAX_ONNX)
+    for file in filter(None, (gated.model, gated.data, *(runs.processor.iterdir() if document.processing else ()))):
+        file.rename(result / file.name)
     return Translated(result / "model.onnx", path, certify.metadata_of(document))
+
+
+def _copy_processor(runs: Runs) -> None:
+    """Give the gate the model's tokenizer or preprocessor, without the model."""
+    runs.processor.mkdir()
+    folder = pretrained.processor_folder(runs.model, runs.native.file)
+    for path in folder.iterdir() if folder else ():
+        if pretrained.PROCESSOR.fullmatch(path.name) and content.is_file(path):
+            shutil.copyfile(path, runs.processor / path.name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,16 +117,18 @@ class _Gated:
     reason: str  # for the dtype of its floating-point inputs
     signature: Path
     model: Path
+    data: Path | None
     inputs: Path
     facts: certify.Facts
+    options: Options  # with the tolerances for this model
 
 
 def _gated(runs: Runs, options: Options, stack: ExitStack) -> _Gated:
     """Convert the model and pass the gate. Without a requested dtype, try float64 before float32."""
     gate = stack.enter_context(runs.gate("gate"))
-    document, candidate, converted = _convert(runs, options, options.dtype, "1")
+    candidate, converted = _convert(runs, options, "float32" if options.reduced else options.dtype, "1")
     try:
-        return _pass(runs, gate, document, candidate, converted, converted.dtype_reason, "1")
+        return _pass(runs, gate, options, candidate, converted, converted.dtype_reason, "1")
     except Stopped:
         raise
     except TranslationFailed as error:
@@ -115,43 +136,58 @@ def _gated(runs: Runs, options: Options, stack: ExitStack) -> _Gated:
             raise
         first = error
     gate = stack.enter_context(runs.gate("gate-again"))
-    document, candidate, converted = _convert(runs, options, "float32", "2")
+    candidate, converted = _convert(runs, options, "float32", "2")
     try:
         reason = f"float64 was tried first: {first.message}"[:1000]
-        return _pass(runs, gate, document, candidate, converted, reason, "2")
+        return _pass(runs, gate, options, candidate, converted, reason, "2")
     except TranslationFailed as error:
         raise error from first
 
 
-def _convert(runs: Runs, options: Options, dtype: str | None, attempt: str) -> tuple[Path, Path, certify.Converted]:
+def _convert(runs: Runs, options: Options, dtype: str | None, attempt: str) -> tuple[Path, certify.Converted]:
+    processor = pretrained.processor_folder(runs.model, runs.native.file)
     document = {
         "opset": options.opset or runs.native.translator.opset,
         "dtype": dtype,
-        "rows": options.rows,
-        "example": options.example,
         "stated": runs.native.signature.stated,
-        "tolerances": msgspec.to_builtins(dict(options.tolerances)),
+        "processor": processor and str(processor.relative_to(runs.model)),
     }
-    path = runs.write(f"options-{attempt}.json", document)
-    return path, *runs.convert(f"convert-{attempt}", path)
+    candidate, converted = runs.convert(f"convert-{attempt}", runs.write(f"options-{attempt}.json", document))
+    if converted.processing:
+        files = sorted(path.name for path in runs.processor.iterdir())
+        processing = msgspec.structs.replace(converted.processing, files=files)
+        converted = msgspec.structs.replace(converted, processing=processing)
+    return candidate, converted
 
 
 def _pass(
-    runs: Runs, gate: Session, options: Path, candidate: Path, converted: certify.Converted, reason: str, attempt: str
+    runs: Runs,
+    gate: Session,
+    options: Options,
+    candidate: Path,
+    converted: certify.Converted,
+    reason: str,
+    attempt: str,
 ) -> _Gated:
+    if converted.processing and options.tolerances == agreement.TOLERANCES:
+        options = replace(options, tolerances=agreement.PRETRAINED)
+    chosen = {name: getattr(options, name) for name in ("rows", "example", "reduced", "tolerances")}
+    chosen["opset"] = options.opset or runs.native.translator.opset
     described = runs.native.signature
     document = {**msgspec.to_builtins(converted), "target": described.target, "reading": described.reading}
     document["encoding"] = converted.encoding(described)
     signature = runs.write(f"signature-{attempt}.json", document)
-    files = {"candidate.onnx": candidate, "signature.json": signature, "options.json": options}
+    files = {path.name: path for path in (candidate, candidate.with_name(DATA)) if path.exists()}
+    files |= {"signature.json": signature, "options.json": runs.write(f"gate-options-{attempt}.json", chosen)}
     request = runs.write(f"gate-{attempt}.json", {"do": "gate"})
-    answer = gate.ask({**files, "json": request}, ["json"], optional=["model.onnx", "inputs.npz"])
+    answer = gate.ask({**files, "json": request}, ["json"], optional=["model.onnx", DATA, "inputs.npz"])
     result = _decode(answer["json"], _Passed)
     if result.unreadable:
         raise Stopped(f"the example can't be used: {result.unreadable}")
     if result.facts is None or "model.onnx" not in answer or "inputs.npz" not in answer:
         raise TranslationFailed(f"the gate refused the model: {result.refused}")
-    return _Gated(gate, converted, reason, signature, answer["model.onnx"], answer["inputs.npz"], result.facts)
+    made = answer["model.onnx"], answer.get(DATA), answer["inputs.npz"]
+    return _Gated(gate, converted, reason, signature, *made, result.facts, options)
 
 
 @dataclass(frozen=True, slots=True)

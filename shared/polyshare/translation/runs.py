@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,6 +17,7 @@ from polyshare.translation import certify, translators, untrusted_files
 from polyshare.translation.session import Session
 
 MAX_ONNX = 2**31 - 1  # protobuf's limit
+DATA = "model.onnx.data"  # the external data of a larger model
 MAX_ARRAYS = 4 * 1024**3
 MAX_JSON = 16 * 1024 * 1024
 Arguments = Mapping[str, str | tuple[Path, str]]  # of a program: text, or a path and its name in the sandbox
@@ -63,6 +65,7 @@ class Runs:
     gate_environment: Prepared
     limits: Limits
     concurrent: bool
+    processor: Path  # a folder with the files of the model's tokenizer or preprocessor
 
     def convert(self, name: str, options: Path) -> tuple[Path, certify.Converted]:
         """The converted model and its signature; `name` is that of a new folder."""
@@ -75,6 +78,8 @@ class Runs:
         self._run("the converter", self.framework, "translate.py", arguments, out, never)
         try:
             candidate = untrusted_files.copy(out / "candidate.onnx", self._folder(name) / "candidate.onnx", MAX_ONNX)
+            if os.path.lexists(out / DATA):
+                untrusted_files.copy(out / DATA, candidate.with_name(DATA), self.limits.disk_bytes)
         except Invalid as error:
             raise TranslationFailed(f"the converter left no usable ONNX file: {error}") from error
         try:
@@ -86,12 +91,12 @@ class Runs:
         """A session with the gate (shared/environments/gate/main.py)."""
 
         def start(requests: Path, out: Path, ended: Callable[[], bool]) -> None:
-            arguments: Arguments = {"requests": (requests, "requests")}
+            arguments: Arguments = {"requests": (requests, "requests"), "processor": (self.processor, "processor")}
             if self.data is not None:
                 arguments = {**arguments, "test": (self.data, "test")}
             self._run("the gate", self.gate_environment, "main.py", arguments, out, ended)
 
-        limits = {"model.onnx": MAX_ONNX, "inputs.npz": MAX_ARRAYS, "json": MAX_JSON}
+        limits = {"model.onnx": MAX_ONNX, DATA: self.limits.disk_bytes, "inputs.npz": MAX_ARRAYS, "json": MAX_JSON}
         return Session(start, self.work / name, limits, concurrent=self.concurrent, replays=True)
 
     def answers(self, name: str, *, stages: bool = False) -> Session:

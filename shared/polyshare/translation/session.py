@@ -106,5 +106,8 @@ def _send(requests: Path, number: int, files: Mapping[str, Path]) -> None:
     for suffix, path in files.items():
         target = requests / (suffix[1:] if suffix.startswith("/") else f"{number}.{suffix}")
         if not target.exists():
-            shutil.copyfile(path, requests / ".part")
-            (requests / ".part").rename(target)  # appears only when complete
+            try:
+                os.link(path, target)
+            except OSError:  # some volumes have no links
+                shutil.copyfile(path, requests / ".part")
+                (requests / ".part").rename(target)  # appears only when complete

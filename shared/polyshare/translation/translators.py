@@ -5,6 +5,7 @@ Recognition reads only file names and first bytes. Nothing here loads a model, b
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
@@ -18,7 +19,7 @@ from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
 from polyshare.translation import mlmodel
 from polyshare.translation.certificate import Feature, Reading
-from polyshare.translation.recognition import boosting, content, jax, onnx, sklearn, tensorflow, torch
+from polyshare.translation.recognition import boosting, content, jax, onnx, pretrained, sklearn, tensorflow, torch
 
 GATE = "uv:gate"  # the environment of the gate
 DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
@@ -116,7 +117,12 @@ def find(folder: Path, file: str | None = None) -> Native:
         )
     place = _named_file(folder, signature.model, source) if signature.model else folder
     files = sorted(path for path in (place, *place.rglob("*")) if content.is_file(path))
-    found = _recognised(place, stated or _unstated())
+    candidates = stated or _unstated()
+    if "class" in signature.stated:  # a state dict with its source, whatever lies beside it
+        candidates = [one for one in candidates if "transformers" not in one.within]
+    elif pretrained.WEIGHTS.fullmatch(place.name) and place != folder and pretrained.library(place.parent):
+        place = place.parent
+    found = _recognised(place, candidates)
     if not found and stated and (other := _recognised(place, _unstated())):
         name, path = other[0][0].frameworks[0], other[0][1].relative_to(folder)
         raise Invalid(
@@ -124,7 +130,8 @@ def find(folder: Path, file: str | None = None) -> Native:
         )
     if not found and stated and len(files) == 1:
         found = [(stated[0], files[0])]  # the owner names the framework: its loader, in the sandbox, will decide
-    found = [one for one in found if one[1] == folder / DEFAULT] or found
+    for usual in (place, folder / DEFAULT) if signature.model else (folder / DEFAULT, place):
+        found = [one for one in found if one[1] == usual] or found
     if len(found) == 1:
         return Native(found[0][0], str(found[0][1].relative_to(folder)), signature)
     if found:
@@ -184,7 +191,7 @@ def _named_file(folder: Path, name: str, source: str) -> Path:
 
 
 def _recognised(folder: Path, translators: list[Translator]) -> list[tuple[Translator, Path]]:
-    """The models at and below `folder`. A folder that is a model is not searched further."""
+    """The models at and below `folder`. A folder that is a model is searched only if it is a repository."""
     found: list[tuple[Translator, Path]] = []
     waiting = [folder]
     while waiting:
@@ -193,6 +200,9 @@ def _recognised(folder: Path, translators: list[Translator]) -> list[tuple[Trans
         found += matches
         if not matches and content.is_folder(path):
             waiting += path.iterdir()
+        elif pretrained.library(path):  # without its own weights and modules, such as 2_Dense
+            own = (pretrained.WEIGHTS.pattern, r"\d+_\w+", r"(training_args|optimizer|scheduler|rng_state)\..*")
+            waiting += (one for one in path.iterdir() if not re.fullmatch("|".join(own), one.name))
     return sorted(found, key=lambda one: one[1])
 
 
@@ -225,6 +235,18 @@ def _booster(package: str, format: str) -> Translator:
     )
 
 
+def _pretrained(library: str) -> Translator:
+    return Translator(
+        name=library,
+        environment="uv:translator-torch",  # that of PyTorch, which earlier releases detected in these folders
+        frameworks=(library,),
+        recognises=lambda path: pretrained.library(path) == library,
+        within=("pytorch", "torch", "transformers"),
+        takes="a folder with config.json and the weights",
+        opset=20,
+    )
+
+
 TRANSLATORS: tuple[Translator, ...] = (
     Translator(
         name="sklearn",
@@ -253,6 +275,9 @@ TRANSLATORS: tuple[Translator, ...] = (
         takes="torch.export's .pt2, TorchScript, a state dict (.pt or .safetensors) with its source",
         opset=20,
     ),
+    _pretrained("transformers"),
+    _pretrained("sentence-transformers"),
+    _pretrained("timm"),
     Translator(
         name="keras-torch",
         environment="uv:translator-torch",

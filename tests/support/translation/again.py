@@ -12,9 +12,12 @@ def main() -> None:
     sys.path.insert(0, sys.argv[1])
     from admit import admit
     from canonical import canonical
+    from onnx import ModelProto
+    from weights import Weights
 
-    again = canonical(admit(Path(sys.argv[2]).read_bytes()))
-    assert again == Path(sys.argv[3]).read_bytes(), "another conversion gives other bytes"
+    weights, again = Weights(), Path(sys.argv[2]).with_name("again.onnx")
+    weights.save(ModelProto.FromString(canonical(admit(Path(sys.argv[2]), weights))), again)
+    assert again.read_bytes() == Path(sys.argv[3]).read_bytes(), "another conversion gives other bytes"
 
 
 if __name__ == "__main__":

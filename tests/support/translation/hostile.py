@@ -35,7 +35,7 @@ def check_all(folder: Path, programs: str, messages: dict[str, str]) -> None:
         signature = json.loads((folder / "signature.json").read_text())
         answer = "accepted"
         try:
-            gate.gate(folder / "candidate.onnx", signature, options, None)
+            gate.gate(folder / "candidate.onnx", folder / "model.onnx", signature, options, gate.Folders())
         except Refused as error:
             answer = str(error)
         assert sentence in answer, f"{kind}: {answer}"

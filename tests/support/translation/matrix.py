@@ -11,7 +11,7 @@ import json
 from typing import Any
 
 from tests.support.paths import ROOT
-from tests.support.translation import declared
+from tests.support.translation import declared, pretrained
 
 KEPT = ROOT / ".make" / "translation"
 RESULTS = ROOT / "docs" / "translation-matrix.json"
@@ -52,7 +52,7 @@ def render() -> str:
             formats[model.format].append(model)
     lines = ["| format | kinds | models | largest difference | same bytes again |", "| --- " * 5 + "|"]
     lines += [f"| {format} | {_cells(models, found)} |" for format, models in formats.items() if models]
-    return "\n".join([*lines, "", *_real(found)]) + "\n"
+    return "\n".join([*lines, "", *_real(found), "", *_pretrained(found)]) + "\n"
 
 
 def _cells(models: list[declared.Model], found: dict[str, Any]) -> str:
@@ -82,6 +82,16 @@ def _real(found: dict[str, Any]) -> list[str]:
     return lines
 
 
+def _pretrained(found: dict[str, Any]) -> list[str]:
+    lines = ["Pretrained models, run on fresh files and compared with their own libraries:", ""]
+    lines += ["| model | task | tested tokens | fresh rows | largest difference |", "| --- " * 5 + "|"]
+    for name, model in pretrained.MODELS.items():
+        if one := found.get(name):
+            cells = model.repository, one["task"], one["tokens"] or "", one["rows"], f"{one['max_difference']:.0e}"
+            lines.append(f"| {' | '.join(map(str, cells))} |")
+    return lines
+
+
 def page() -> str:
     """docs/translation.md with the current table."""
     before, _, rest = PAGE.read_text().partition(BEGIN)
@@ -89,7 +99,7 @@ def page() -> str:
 
 
 def main() -> None:
-    known = declared.models(declared.MODULES + declared.REAL)
+    known = {*declared.models(declared.MODULES + declared.REAL), *pretrained.MODELS}
     merged = {name: one for name, one in results().items() if name in known}
     for path in sorted(KEPT.glob("*.json")):
         if path.stem in known:

@@ -89,8 +89,8 @@ def output_without_batch_dimension_is_compared_as_a_whole() -> None:
 def inputs_are_reproducible() -> None:
     import gate
 
-    made = [gate.inputs(b"onnx", _signature(), None, None)[1] for _ in range(2)]
-    other = gate.inputs(b"another", _signature(), None, None)[1]
+    made = [gate.inputs(1, _signature(), gate.Folders()).batches for _ in range(2)]
+    other = gate.inputs(2, _signature(), gate.Folders()).batches
     first, second, third = (_saved(gate, one) for one in (*made, other))
     assert first == second != third
 

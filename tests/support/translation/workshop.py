@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -33,7 +34,7 @@ def run(reference: str, *command: str, hash_seed: str = "0") -> str:
     environ = {"PATH": "/usr/bin:/bin", "PYTHONHASHSEED": hash_seed, "OMP_NUM_THREADS": "1", "PYTHONWARNINGS": "ignore"}
     environ["PYTHONPATH"] = str(ROOT)
     return subprocess.run(
-        [str(python), *command], check=True, timeout=240, env=environ, stdout=subprocess.PIPE
+        [str(python), *command], check=True, timeout=900, env=environ, stdout=subprocess.PIPE
     ).stdout.decode()
 
 
@@ -58,7 +59,7 @@ class Workshop:
     converted: Path | None = None  # an earlier conversion to reuse
     limits: Limits = LIMITS
     beside: bool = True
-    find: Callable[[Path], translators.Native] = translators.find
+    find: Callable[..., translators.Native] = translators.find
     prepare: Callable[[str], Prepared] = prepare
 
     def translate(self, trained: Path, options: Options | None = None, *, test: bool = True) -> Translated:
@@ -82,7 +83,7 @@ class Workshop:
         program = Path(run.command[1]).name
         out = next(mount.host for mount in run.mounts if mount.writable)
         if program == "translate.py" and self.converted is not None:
-            for name in ("candidate.onnx", "signature.json"):
+            for name in {"candidate.onnx", "model.onnx.data", "signature.json"} & set(os.listdir(self.converted)):
                 shutil.copy(self.converted / name, out / name)
             finished = Finished("done", "", 0, 0.0, 0.0, 0)
         else:

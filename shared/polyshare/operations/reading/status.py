@@ -133,6 +133,7 @@ def _translation(connection: sa.Connection, caller: Caller, model: Asset, now: f
     if model.kind.noun != "model" or model.state not in COMPLETE:
         return None
     rows = connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}).all()
+    rows = sorted(rows, key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
     return next((row.id for row in rows if is_offered(row.fields, caller)), None)
 
 

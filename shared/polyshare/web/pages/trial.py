@@ -36,6 +36,8 @@ class Trial:
 def model_of(document: AssetDocument) -> str | None:
     """The path of an ONNX file that a browser can run."""
     small = [file.path for file in files_of(document) if file.path.endswith(".onnx") and file.size <= LARGEST_MODEL]
+    paths = {file.path for file in files_of(document)}
+    small = [path for path in small if not {f"{path}.data", f"{path}_data"} & paths]
     return "model.onnx" if "model.onnx" in small else next(iter(small), None)
 
 

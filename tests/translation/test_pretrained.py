@@ -1,0 +1,124 @@
+"""Pretrained models: translated, run on files that the gate never saw, and compared with their own libraries."""
+
+import json
+import shutil
+
+import numpy as np
+import pytest
+
+from polyshare.hardware.providers import Target, named
+from polyshare.hardware.run import InputFile, limits_for, run
+from polyshare.sandbox.limits import Limits
+from polyshare.translation import certificate
+from polyshare.translation.pipeline import Options, TranslationFailed
+from tests.support.paths import CACHE
+from tests.support.translation import matrix, pretrained, workshop
+from tests.support.translation.workshop import Workshop
+
+pytestmark = pytest.mark.slow
+IN_CI = ("minilm", "resnet18")
+LIMITS = Limits(memory_bytes=8 * 1024**3, disk_bytes=16 * 1024**3)
+TOKENS = {"distilgpt2": 1024, "whisper": 448, "minilm": 512, "roberta": 512, "sst2": 512}
+FIRST = {  # the words for the first fresh sample
+    "ner": ("entities", '[["Marie Skłodowska", "PER"], ["Warsaw", "LOC"], ["Paris", "LOC"]]'),
+    "squad": ("answer", "Paris"),
+    "whisper": ("next_token", "<|en|>"),
+}
+
+
+@pytest.fixture
+def folder(tmp_path):
+    yield tmp_path
+    shutil.rmtree(tmp_path)
+
+
+def translated(folder, **options):
+    made = Workshop(folder / "work", limits=LIMITS).translate(folder, Options(example=True, **options))
+    return made.model, certificate.decode(made.certificate.read_bytes())
+
+
+def answers(model, folder):
+    output, files = folder / "found.npz", [InputFile("", folder / "fresh")]
+    run(model, files, Target(named("cpu")), cache=CACHE, output=output, limits=limits_for(model))
+    with np.load(output) as found, np.load(folder / "expected.npz") as expected:
+        return dict(found), dict(expected)
+
+
+@pytest.mark.parametrize(
+    "name", [one if one in IN_CI else pytest.param(one, marks=pytest.mark.exhaustive) for one in pretrained.MODELS]
+)
+def test_certificate_holds_on_fresh_files(name, folder):
+    model, document = translated(pretrained.prepare(name, folder))
+    about, tolerance = document.processing, document.tolerances["float32"]
+    assert document.verdict == "agrees"
+    assert about.tested_length == TOKENS.get(name, about.tested_length)
+    assert (about.task == "next-token") == any("forward pass" in one for one in document.limits)
+    found, expected = answers(model, folder)
+    rows, largest = len(found[document.outputs[0].name]), 0.0
+    assert rows == len({key.partition("/")[0] for key in expected})
+    for at in range(rows):
+        for output in document.outputs:
+            native = expected[f"{at}/{output.name}"]
+            ours = found[output.name][at][: len(native)]
+            np.testing.assert_allclose(ours, native, tolerance.relative, tolerance.absolute * output.scale)
+            largest = max(largest, float(np.abs(ours - native).max()))
+        for words in ("label", "text"):
+            assert f"{at}/{words}" not in expected or found[words][at] == expected[f"{at}/{words}"]
+    if name in FIRST:
+        assert found[FIRST[name][0]][0] == FIRST[name][1]
+    if name == "resnet18":
+        assert "daisy" in found["label"]
+    tokens = about.positions and about.tested_length
+    matrix.keep(name, {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest})
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", ["minilm", "resnet18"])
+def test_the_stated_loss_of_int8_holds_on_fresh_files(name, folder):
+    model, document = translated(pretrained.prepare(name, folder), dtype="int8")
+    (stated,) = document.reduction.outputs
+    found, expected = answers(model, folder)
+    native = np.stack(list(expected.values()))
+    error = np.linalg.norm(found[stated.output] - native) / np.linalg.norm(native)
+    assert error == pytest.approx(stated.relative_error, rel=0.4)
+    assert stated.cosine > 0.97
+    assert model.stat().st_size < 0.27 * document.reduction.float32_size
+
+
+_EXPORT = """
+import sys, torch, transformers
+class Net(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.bert = transformers.AutoModel.from_pretrained(sys.argv[1])
+    def forward(self, {0}, {1}):
+        return self.bert({0}, {1}).last_hidden_state
+free = {{0: torch.export.Dim("batch"), 1: torch.export.Dim("length", max=512)}}
+inputs = torch.ones(2, 9, dtype=torch.long), torch.ones(2, 9, dtype=torch.long)
+torch.export.save(torch.export.export(Net().eval(), inputs, dynamic_shapes=(free, free)), sys.argv[2])
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("names", [("input_ids", "attention_mask"), ("ids", "mask")])
+def test_minilm_as_pt2(names, folder):
+    source = pretrained.prepare("minilm", folder / "source") / "model"
+    (folder / "model").mkdir()
+    workshop.run("uv:translator-torch", "-c", _EXPORT.format(*names), str(source), str(folder / "model" / "a.pt2"))
+    assert translated(folder)[1].verdict == "agrees_on_generated_inputs"
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"architectures": ["BertForSequenceClassification"]}, "lack weights .* random: classifier.weight"),
+        ({"model_type": "own", "auto_map": {"AutoModel": "own.Model"}}, "runs no remote code"),
+    ],
+)
+def test_a_configuration_that_does_not_fit_is_refused(change, message, folder):
+    model = pretrained.prepare("minilm", folder) / "model"
+    (model / "modules.json").unlink()
+    (model / "config.json").write_text(json.dumps(json.loads((model / "config.json").read_text()) | change))
+    with pytest.raises(TranslationFailed, match=message):
+        translated(folder)

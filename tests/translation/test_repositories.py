@@ -1,0 +1,121 @@
+"""Small networks in the layout of the Hugging Face Hub: lengths, padding, texts, reduced types and large files."""
+
+import csv
+import shutil
+
+import numpy as np
+import pytest
+
+from polyshare.errors import Mismatch
+from polyshare.hardware.conform import conform
+from polyshare.hardware.providers import Target, named
+from polyshare.hardware.run import InputFile, limits_for, run
+from polyshare.sandbox.limits import Limits
+from polyshare.translation import certificate
+from polyshare.translation.pipeline import Options, TranslationFailed
+from tests.support.paths import CACHE, TRANSLATION
+from tests.support.translation import workshop
+from tests.support.translation.workshop import Workshop
+
+pytestmark = pytest.mark.slow
+CPU = Target(named("cpu"))
+
+
+def call(function, folder):
+    workshop.run("uv:gate", str(TRANSLATION / "repositories.py"), function, str(folder))
+    return folder
+
+
+def translate(name, folder, options=None, **more):
+    made = Workshop(folder / "work", **more).translate(call(name, folder), options)
+    return made.model, certificate.decode(made.certificate.read_bytes())
+
+
+def conforms(model, folder):
+    found = conform(model.parent, CPU, data=folder / "test", cache=CACHE, limits=limits_for(model))
+    return found.outcome == "MATCH" and found.as_certified
+
+
+def test_texts_in_and_labels_out(tmp_path):
+    model, document = translate("sentiment", tmp_path, beside=False)
+    assert (document.verdict, document.inputs.test_data) == ("agrees", "20 of 20 texts")
+    assert document.processing.files == ["config.json", "vocab.txt"]
+    assert conforms(model, tmp_path)
+
+    (texts := tmp_path / "texts.txt").write_text("Good, good film\n\nBAD bad\n" + "good " * 400)
+    ran = run(model, [InputFile("", texts)], CPU, cache=CACHE, output=tmp_path / "out.csv")
+    rows = [(row["line"], row["label"]) for row in csv.DictReader((tmp_path / "out.csv").read_text().splitlines())]
+    assert rows == [("1", "POSITIVE"), ("3", "NEGATIVE"), ("4", "POSITIVE")]
+    assert ran.notices == ["warning: texts.txt, line 4 has 402 tokens, and is cut to the model's 300"]
+
+    np.savez(tmp_path / "x.npz", input_ids=[[7, 7]], attention_mask=[[1, 1]])
+    assert run(model, [InputFile("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]
+
+
+@pytest.mark.parametrize(
+    ("fault", "named_input"),
+    [
+        ("last_position", r"generated input_ids of shape \[1, 300\]$"),
+        ("right_padding_only", r"generated input_ids of shape \[3, 17\], padded on the left"),
+        ("one_word", "reviews.csv, line 9(;|$)"),
+    ],
+)
+def test_a_refusal_names_the_inputs(fault, named_input, tmp_path):
+    with pytest.raises(TranslationFailed, match=f"Inputs that differ: {named_input}") as raised:
+        translate("sentiment", tmp_path, tamper=lambda program, out: program == "translate.py" and call(fault, out))
+    assert "bad w7" not in raised.value.report.read_text()
+
+
+@pytest.mark.parametrize(
+    ("name", "dtype", "share", "error", "rows"),
+    [
+        ("sentiment", "int8", 0.3, 0.2, 20),
+        ("convolution", "float16", 0.51, 1e-3, 60),
+        ("convolution", "int8", 0.3, 0.05, 40),  # a third of the rows calibrate it
+    ],
+)
+def test_a_reduced_model_states_its_loss(name, dtype, share, error, rows, tmp_path):
+    model, document = translate(name, tmp_path, Options(dtype=dtype, max_loss=0.05))
+    found = document.reduction
+    assert document.verdict == "approximates"
+    assert found.size == model.stat().st_size < share * (tmp_path / "model/onnx/model.onnx").stat().st_size
+    assert min(found.milliseconds, found.float32_milliseconds) > 0
+    assert found.outputs[0].rows == rows
+    assert error / 100 < found.outputs[0].relative_error < error
+    assert found.loss == (0 if name == "sentiment" else found.outputs[0].relative_error)
+    assert not found.calibrated or conforms(model, tmp_path)
+
+
+def test_a_loss_over_the_bound_is_refused(tmp_path):
+    with pytest.raises(TranslationFailed, match=r"the loss is 0.0\d+, over --max-loss 0.001"):
+        translate("convolution", tmp_path, Options(dtype="int8", max_loss=0.001))
+
+
+def test_a_loss_needs_real_rows(tmp_path):
+    with pytest.raises(TranslationFailed, match="at least 8 real rows"):
+        translate("wide", tmp_path, Options(dtype="float16"))
+
+
+def test_wide_outputs_fit_the_smallest_limit(tmp_path):
+    assert translate("wide", tmp_path)[1].verdict == "agrees"
+
+
+@pytest.mark.exhaustive
+def test_a_model_over_2_gib(tmp_path):
+    model, document = translate("huge", tmp_path, limits=Limits(memory_bytes=5 * 1024**3))
+    data = model.with_name("model.onnx.data")
+    assert document.onnx.data.size == data.stat().st_size > 2**31
+    np.save(tmp_path / "x.npy", [569_999])
+    ran = run(model, [InputFile("", tmp_path / "x.npy")], CPU, cache=CACHE, limits=limits_for(model))
+    assert ran.outputs[0].values[0] == "569999.0"
+    assert conforms(model, tmp_path)
+    with data.open("r+b") as file:
+        file.write(b"x")
+    with pytest.raises(Mismatch, match="data is not the file of its certificate"):
+        conforms(model, tmp_path)
+    shutil.rmtree(tmp_path)
+
+
+def test_files_as_people_save_them(tmp_path):
+    programs = workshop.prepare("uv:gate").programs
+    assert workshop.run("uv:gate", str(TRANSLATION / "gate_files.py"), str(programs), str(tmp_path)) == ""
