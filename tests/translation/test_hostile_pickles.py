@@ -143,7 +143,7 @@ SAID = {
     "training": "training information",
     "garbage": "not ONNX",
     "cut_short": "not ONNX",
-    "lying_dimensions": "ONNX checker refuses",
+    "lying_dimensions": "has 16 bytes; its shape needs",
     "wrong_types": "ONNX checker refuses",
     "other_inputs": "signature says",
 }

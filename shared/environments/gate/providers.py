@@ -72,6 +72,7 @@ class ProviderSession:
         options.profile_file_prefix = "/tmp/profile"  # noqa: S108, the sandbox's own
         options.add_session_config_entry("session.record_ep_graph_assignment_info", "1")
         options.add_session_config_entry("session.model_external_initializers_file_folder_path", str(self._folder))
+        options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # it is very slow on a busy machine
         if strict:
             options.add_session_config_entry("session.disable_cpu_ep_fallback", "1")
         wanted: list[Any] = [(self._target.provider, self._target.options)]

@@ -52,6 +52,12 @@ def follow_asset(out: Output, client: Client, ref: str) -> int:
         if report := data_report(document):
             print_data_report(report)
             echo()
+    if last.state == "translated" and not last.erased and not out.as_json:
+        from polyshare.domain.metadata import Metadata
+
+        result = client.document(last.id).result
+        found = Metadata.from_json(result.metadata).values() if result else {}
+        echo("verdict: " + "; ".join(str(found[name]) for name in ("agreement", "reduction") if name in found))
     out.answer(last, lambda: _print_outcome(last))
     return _code(last)
 

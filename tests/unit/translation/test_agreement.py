@@ -142,7 +142,7 @@ def test_tolerances_can_only_be_tightened() -> None:
 
 @pytest.mark.parametrize(
     "options",
-    [{"opset": 99}, {"opset": "18"}, {"opset": True}, {"dtype": "int8"}, {"rows": 1}, {"colour": 1}, {"tolerances": 3}],
+    [{"opset": 99}, {"opset": "18"}, {"opset": True}, {"dtype": "int4"}, {"rows": 1}, {"colour": 1}, {"tolerances": 3}],
 )
 def test_invalid_options_are_refused_by_name(options) -> None:
     with pytest.raises(Invalid, match=next(iter(options))):
