@@ -33,6 +33,7 @@ _ORGANISATION = {"type": "string", "pattern": api.NAME}
 _CURSOR = {"type": "string", "minLength": 1}
 _FIELD = " *[A-Za-z0-9_.-][A-Za-z0-9_ .-]{0,99}"
 _PARAMETERS: dict[str, tuple[dict[str, Any], str]] = {
+    "image": ({"type": "string"}, "environment, such as uv:sklearn"),
     "ref": (_REFERENCE, "UUID, org/name or org/name@version, as one segment: its slash is written %2F"),
     "id": (_REFERENCE, "UUID of the asset, or of the caller's own upload"),
     "type": ({"enum": ["model", "model_unverified", "dataset"]}, "type of asset, as the original platform calls it"),
