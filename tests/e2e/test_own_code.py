@@ -6,9 +6,10 @@ import json
 import subprocess
 from pathlib import Path
 
+import httpx
 import pytest
 
-from tests.support import wheels
+from tests.support import releases, wheels
 from tests.support.machine import Machine
 
 pytestmark = pytest.mark.slow
@@ -59,6 +60,9 @@ def test_packages_are_installed_recorded_and_repeated(
         assert client.status(packages).visibility == "private"
         assert json.dumps(documents[0].result.run).count('"joblib"') == 1
         client.fetch(first, code.parent / "source", part="source")
+        token = {"authorization": f"Bearer {client.profile.token}"}
+        page = client.profile.url.format(function="page")
+        assert "model add --like" in httpx.get(f"{page}/train?like={first}", headers=token).text
     assert (code.parent / "source/requirements.txt").read_text() == text.replace("me:s3@cret@", "")
 
 
@@ -74,9 +78,10 @@ def test_unresolvable_requirements_warn_or_fail(stack: Machine, add: tuple[str, 
 
 
 def test_source_behaves_as_in_its_folder(stack: Machine, add: tuple[str, ...], code: Path) -> None:
-    (code / "helper.sh").write_text("#!/bin/sh\npython -c 'import skops; print(7)' > beside.txt")
+    (code / "helper.sh").write_text("#!/bin/sh\npython -c 'import skops; print(7)' > logs/a")
+    (code / "logs").mkdir()
     parser = "import argparse; p = argparse.ArgumentParser(); p.add_argument('--epochs')\n"
-    script = "os.system('./helper.sh'); save(open('beside.txt').read(), p.parse_args().epochs)"
+    script = "os.system('./helper.sh'); save(open('logs/a').read(), p.parse_args().epochs)"
     (code / "train.py").write_text(SAVE + parser + script)
     assert "SM_HPS: typo" in stack.polyshare(*add, "--name=folder", "--param=epochs=50", "--param=typo=1").stdout
     assert seen(stack, "local/folder") == ["7", "50"]
@@ -86,12 +91,13 @@ def test_many_source_files_travel_in_packs(stack: Machine, add: tuple[str, ...],
     (code / "code").mkdir()  # the name of the source's channel
     for number in range(300):
         (code / f"code/{number}.txt").write_text(str(number))
-    (code / "code/large").write_bytes(bytes(2**21))
+    (code / "code/large").write_bytes(bytes(2**26))
     (code / "train.py").write_text(SAVE + "save(len(os.listdir('code')))")
-    first = stack.json(*add, sign)["id"]
+    first = stack.json(*add, sign, "--disk=64M")["id"]  # the source itself does not count
     assert seen(stack, first) == seen(stack, stack.json(*add[:6], "--like", first, sign)["id"]) == ["301"]
     assert len(json.loads((stack.home / first / "polyshare.json").read_text())["source"]) < 10
     stack.polyshare("reproduce", first)
+    stack.polyshare("verify", first, environ=releases.environ(releases.RELEASES[2]))
 
 
 def test_unusual_output_names_do_not_cost_the_model(stack: Machine, add: tuple[str, ...], code: Path) -> None:

@@ -10,6 +10,7 @@ import json
 import os
 import re
 import shutil
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -19,6 +20,7 @@ from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
 from polyshare.jobs.channels import CODE, PACKAGES
 from polyshare.jobs.launcher import install
+from polyshare.sandbox import scratch
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, PROGRAMS, Mount, Prepared, Run
 
@@ -87,7 +89,9 @@ def training(
     run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
     if layout.code.is_dir() and request.get("contract", 1) > 1 and run.command[0] == "python":
         writable = tuple(replace(one, writable=True) if one.host == layout.code else one for one in run.mounts)
-        return _launched(replace(run, mounts=writable), layout, "source", program or DEFAULT_PROGRAM)
+        used = scratch.measure([layout.code], Limits(disk_bytes=sys.maxsize, files=sys.maxsize))
+        limits = replace(limits, disk_bytes=limits.disk_bytes + used.size, files=limits.files + used.files)
+        return _launched(replace(run, mounts=writable, limits=limits), layout, "source", program or DEFAULT_PROGRAM)
     return with_packages(run, layout)
 
 

@@ -11,6 +11,7 @@ import os
 import stat
 import tempfile
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from pathlib import Path
 from threading import Lock
@@ -107,6 +108,23 @@ def hash_sources(path: Path, progress: Progress) -> list[Source]:
     files = [file for _, file in found]
     hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
     return [Source(name, file, digest) for (name, file), digest in zip(found, hashed, strict=True)]
+
+
+def empty_folders(path: Path) -> list[Source]:
+    """An empty file for each folder that has only hidden files or none: training code may expect to write there."""
+    folder = tempfile.TemporaryDirectory(prefix="polyshare-")
+    marker = Path(folder.name, ".polyshare-folder")
+    marker.touch()
+    found = []
+    for base, folders, files in os.walk(path):
+        folders[:] = [name for name in folders if not name.startswith(".")]
+        if not folders and all(name.startswith(".") for name in files):
+            with suppress(Invalid):
+                name = check_path(Path(base, marker.name).relative_to(path).as_posix())
+                found.append(Source(name, str(marker), hash_file(marker), folder=folder))
+    if not found:
+        folder.cleanup()
+    return found
 
 
 def pack(sources: list[Source]) -> list[Source]:

@@ -32,6 +32,8 @@ EPOCHS = "p.add_argument('-e', '--epochs')"
         (PARSER + "[p.add_argument(f'--{n}') for n in ['epochs']]; print(p.parse_known_args()[0].epochs)", "50"),
         (f"from lib.options import p{SHOW}", "50"),
         ("import sys; print(sys.argv[sys.argv.index('--epochs') + 1])", "50"),
+        ("import sys; words = iter(sys.argv[1:]); print(dict(zip(words, words)).popitem()[0])", "--shift"),
+        (f"{PARSER}p.add_argument('--batch_size', dest='a'); p.add_argument('--batch-size'){SHOW}", "8 None"),
         ("import click\n@click.command()\n@click.option('--epochs')\ndef main(epochs): print(epochs)\nmain()", "50"),
     ],
 )

@@ -171,8 +171,10 @@ class Registration(Reading):
 
         progress = progress or default_progress()
         listed = training.find(requirements, source, inputs or {}, progress)
-        sources = [] if source is None else folder.hash_sources(Path(source), progress)
-        sources = training.without_passwords(sources, listed, progress)
+        sources: list[Source] = []
+        if source is not None:
+            sources = training.without_passwords(folder.hash_sources(Path(source), progress), listed, progress)
+            sources += folder.empty_folders(Path(source))
         given: dict[str, Any] = {
             "image": image,
             "program": program,

@@ -26,6 +26,8 @@ def _source_command(code: Path, program: Path) -> list[str]:
     os.environ["PWD"] = str(code)
     for file in code.rglob("*"):  # a manifest has no modes
         file.chmod(0o755)
+        if file.name == ".polyshare-folder":  # see transport.folder.empty_folders
+            file.unlink()
     parameters = json.loads(os.environ["SM_HPS"])
     everything = arguments.as_sagemaker(parameters)
     os.environ["SM_USER_ARGS"] = json.dumps(everything)
@@ -35,7 +37,7 @@ def _source_command(code: Path, program: Path) -> list[str]:
     if chosen not in ([], ["train"]):
         print(f"polyshare: python {shlex.join([program.name, *chosen])}", flush=True)
     if unused:
-        warning = f"{program.name} has no option for these parameters, and does not read SM_HPS: {', '.join(unused)}"
+        warning = f"{program.name} seems to ignore parameters; declare options, or read SM_HPS: {', '.join(unused)}"
         Path(os.environ["SM_OUTPUT_DIR"], arguments.WARNING).write_text(warning)
     return [sys.executable, str(program), *chosen]
 

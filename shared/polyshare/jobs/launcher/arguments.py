@@ -10,7 +10,7 @@ import ast
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 WARNING = ".polyshare-warning"  # a file in the output folder
@@ -33,7 +33,7 @@ def choose(code: Path, program: Path, parameters: Mapping[str, object]) -> tuple
     script = _Script([node for tree in _modules(code, program) for node in ast.walk(tree)])
     before, after, others = list[str](), list[str](), {}
     for name, value in sorted(parameters.items()):
-        option = script.options.get(name.replace("-", "_"))
+        option = script.options.get(name) or script.options.get(name.replace("-", "_"))
         if option is None:
             others[name] = value
         elif f"'SM_HP_{name.upper()}'" not in option.keywords.get("default", ""):
@@ -49,7 +49,7 @@ def choose(code: Path, program: Path, parameters: Mapping[str, object]) -> tuple
 class _Option:
     flag: str
     call: str  # such as parser.add_argument
-    keywords: Mapping[str, str] = field(default_factory=dict)  # as source text
+    keywords: Mapping[str, str]  # as source text
 
     def words(self, value: object) -> list[str]:
         flag, _, opposite = self.flag.partition("/")  # click's --shuffle/--no-shuffle
@@ -93,7 +93,9 @@ class _Script:
         self._has_command |= "sys.argv[1]" in uses and not self.is_open and "train" in _texts(nodes)
         self._has_parser = bool(self.options) or self.is_open or any(map(_PARSES.fullmatch, self.calls))
         if not self._has_parser and any("argv" in use for use in uses):  # it may parse by hand
-            self._has_parser = self.is_open = any(re.fullmatch(r"--(\w[\w-]*)?", text) for text in _texts(nodes))
+            has_flags = any(re.fullmatch(r"--(\w[\w-]*)?", text) for text in _texts(nodes))
+            has_pairs = any(re.search(r"iter\(sys.argv|argv\[1::2", ast.unparse(call)) for _, call in calls)
+            self._has_parser = self.is_open = has_pairs or (has_flags and not self.reads_parameters)
 
     def takes_train(self) -> bool:
         return self._has_command or not self._has_parser
@@ -108,7 +110,9 @@ class _Script:
             self.is_open |= not texts
         for flag in flags:
             option = _Option(flag, name, keywords)
-            self.options[flag.partition("/")[0].lstrip("-").replace("-", "_")] = option
+            word = flag.partition("/")[0].lstrip("-")
+            self.options[word] = option
+            self.options.setdefault(word.replace("-", "_"), option)
             if "dest" in keywords and "action" not in keywords:
                 self.options.setdefault(keywords["dest"].strip("'"), option)
 
