@@ -75,3 +75,11 @@ def test_own_training_code_is_trained_fetched_and_verified(machine: Machine) -> 
     training = ("--image", "uv:sklearn", "--source", "examples/own_training", "--name", "own", "--follow")
     machine.polyshare("model", "add", "--dataset", "local/digits", *training, timeout=600)
     assert "proven" in run(machine, "python", "fetch_and_verify.py", "local/own", "own", folder="examples")
+
+
+@pytest.mark.exhaustive
+def test_a_model_of_the_hub_is_fine_tuned_translated_and_verified(machine: Machine) -> None:
+    shown = run(machine, "sh", "examples/text_classifier/run.sh")
+    assert "base: imported model local/minilm@1" in shown
+    assert re.search(r"origin_commit +[0-9a-f]{40}", shown)
+    assert (machine.home / "sorter/model.onnx").is_file()
