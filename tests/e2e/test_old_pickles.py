@@ -17,6 +17,7 @@ from tests.support.paths import ROOT, TRANSLATION
 from tests.support.translation.models import old_formats, real_data
 from tests.support.translation.workshop import run
 
+pytestmark = pytest.mark.timeout(900)  # they download up to 300 MB of wheels
 SAVED_WITH = {
     2023: "scikit-learn==1.3.2 xgboost==1.7.6 lightgbm==3.3.5 numpy==1.26.2 scipy==1.11.4 pandas==2.1.4 skops==0.9.0",
     2024: "scikit-learn==1.5.2 xgboost-cpu==2.1.1 lightgbm==4.5.0 numpy==2.1.3 pandas==2.2.3 skops==0.10.0",

@@ -408,10 +408,11 @@ for _name in ("forest", "each_logistic"):
 @add("real")
 def titanic_sparse_counts(folder: Path) -> None:
     """In a sparse table, a count of zero is a missing value for XGBoost, and a tiny number is not."""
-    rows, fresh, labels = table("titanic")
-    encoded = columns((new(ONE_HOT), ["class", "embarked"]), ("passthrough", ["sibsp", "parch"]), sparse_threshold=1)
-    model = steps(encoded, new("xgboost.XGBClassifier", **_NATIVE)).fit(rows, labels)
-    finish(folder, model, fresh, test=rows.assign(target=labels))
+    rows, fresh, _ = table("titanic")
+    labels = (rows["class"] == "3rd") ^ (rows["sibsp"] == 0)
+    fresh["sibsp"] = fresh["sibsp"].astype(float).replace(1, 1e-60)
+    encoded = columns((new(ONE_HOT), ["class"]), ("passthrough", ["sibsp"]))
+    finish(folder, steps(encoded, new("xgboost.XGBClassifier", **_NATIVE)).fit(rows, labels.astype(int)), fresh)
 
 
 def _declare_listed(name: str, listed: list[str], refused: str | None = None) -> None:

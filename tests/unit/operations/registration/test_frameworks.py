@@ -37,6 +37,11 @@ def test_a_model_without_a_framework_gets_its_translator(world: World, data: byt
     assert translator(world, world.imported({"model": data, "empty": b""}).id) == expected
 
 
+def test_a_folder_of_transformers_is_one_model(world: World) -> None:
+    files = {"config.json": b'{"architectures": []}', "model.safetensors": b"1", "pytorch_model.bin": b"2"}
+    assert translator(world, world.imported(files).id) == "torch"
+
+
 def test_the_chosen_file_decides(world: World) -> None:
     model = world.imported({"onnx/model.onnx": ONNX, "a.txt": LIGHTGBM, "b": b"b"}, metadata={"framework": "onnx"}).id
     assert translator(world, model, file="./a.txt") == "boosting"
