@@ -1,5 +1,5 @@
 """Serves requests of the trusted side: checks an ONNX file, compares answers, locates a disagreement.
-`main.py --requests FOLDER [--test FOLDER] --processor FOLDER --out FOLDER`
+`main.py --requests FOLDER [--test FOLDER] --out FOLDER`
 
 Request n is a file n.json with the field "do", and files n.<name>. Its answer, in the out folder, is n.json, which is
 written last, and files n.<name>:
@@ -10,8 +10,8 @@ written last, and files n.<name>:
 | compare | answers.npz, errors.json (the native answers to inputs.npz) | {"measures": …, "more": …} |
 | find | stages.npz (intermediate values of the native model for inputs.npz) | {"first": the first disagreement} |
 
-Large tensors of both ONNX files can be in model.onnx.data. `processor` has the tokenizer or preprocessor, if any.
-If the user's example can't be read, the answer to "gate" is {"unreadable": reason}.
+Large tensors of both ONNX files can be in model.onnx.data. The folder `processor` beside that of the requests has
+the tokenizer or preprocessor, if any. If the user's example can't be read, the answer to "gate" is {"unreadable": reason}.
 If "more" is not empty, there are new inputs.npz: of the requested round of the search ("search"), or rows outside the
 tolerance, for "find" ("where").
 
@@ -47,11 +47,10 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--requests", required=True)
     parser.add_argument("--test")
-    parser.add_argument("--processor", required=True)
     parser.add_argument("--out", required=True)
     args = parser.parse_args()
     requests, out = Path(args.requests), Path(args.out)
-    work = _Work(requests, Folders(Path(args.test) if args.test else None, Path(args.processor)), out)
+    work = _Work(requests, Folders(Path(args.test) if args.test else None, requests.with_name("processor")), out)
     number = 0
     try:
         while True:

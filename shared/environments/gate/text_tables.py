@@ -81,7 +81,7 @@ def columns(table: Table, stated: str | None, task: str, report: Report) -> list
     names = names or [max(sizes, key=sizes.__getitem__)]
     if len(table.columns) > 1:
         report.notice(f"{table.file}: the texts are in column {' and '.join(map(repr, names))} (--param text=…)")
-    if others := [repr(name) for name, size in sizes.items() if name not in names and size > 3]:
+    if others := [repr(name) for name, size in sizes.items() if name not in names and (size > 3 or task == "score")]:
         report.warn(f"{table.file}: column {listed(others)} has texts too, and is not used")
     return names
 

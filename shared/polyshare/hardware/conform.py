@@ -135,7 +135,7 @@ def _certificate(path: Path) -> certificate.Certificate:
     if not path.is_file():
         raise Invalid("there is no certificate.json beside the model: only translations by polyshare have one")
     known = read_certificate(path)
-    widest = agreement.PRETRAINED if known.processing else agreement.TOLERANCES
+    widest = agreement.pretrained_tolerances(known.processing.noise) if known.processing else agreement.TOLERANCES
     agreement.tightened(msgspec.to_builtins(known.tolerances), widest)  # a registry could have loosened them
     if known.most_affected > agreement.MAX_AFFECTED:
         raise Invalid(f"the certificate accepts differences on {known.most_affected:.1%} of the inputs")

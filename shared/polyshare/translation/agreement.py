@@ -48,8 +48,6 @@ TOLERANCES: Mapping[str, Tolerance] = {
     "float32": Tolerance(absolute=2e-5, relative=1e-4),
     "float64": Tolerance(absolute=1e-9, relative=1e-8),
 }
-# Rounding errors grow in the many layers of a pretrained model. docs/agreement.md has the measured ones.
-PRETRAINED: Mapping[str, Tolerance] = {**TOLERANCES, "float32": Tolerance(absolute=5e-4, relative=1e-4)}
 REPEATED = "when they are repeated: it depends on chance, the time or earlier calls"
 REGROUPED = "in a larger batch: it depends on the number of rows, or on other rows"
 MOST_TIED = 0.1  # share of test and random rows whose label differs because the native scores are tied
@@ -278,6 +276,11 @@ def lower_bound(agreeing: int, rows: int) -> float:
         else:
             high = middle
     return math.floor(low * 1e9) / 1e9
+
+
+def pretrained_tolerances(noise: float) -> dict[str, Tolerance]:
+    """Rounding errors grow in many layers. `noise` is the native model's own: the conversion has no part in it."""
+    return {**TOLERANCES, "float32": Tolerance(absolute=min(max(5e-4, round(100 * noise, 4)), 5e-3), relative=1e-4)}
 
 
 def tightened(requested: Mapping[str, object], defaults: Mapping[str, Tolerance] = TOLERANCES) -> dict[str, Tolerance]:

@@ -113,6 +113,7 @@ class Processing(msgspec.Struct, frozen=True, omit_defaults=True):
     max_length: int  # longer texts are cut to so many tokens
     tested_length: int
     positions: int = 0  # the model's longest sequence of tokens
+    noise: float = 0.0  # change of the native answers, relative to their scale, if inputs change in their last bit
     files: list[str] = []  # of the tokenizer or preprocessor: unchanged copies of the model's, beside the ONNX file
     pad: int = 0  # numbers of tokens
     end: int | None = None

@@ -170,7 +170,7 @@ def _pass(
     attempt: str,
 ) -> _Gated:
     if converted.processing and options.tolerances == agreement.TOLERANCES:
-        options = replace(options, tolerances=agreement.PRETRAINED)
+        options = replace(options, tolerances=agreement.pretrained_tolerances(converted.processing.noise))
     chosen = {name: getattr(options, name) for name in ("rows", "example", "reduced", "tolerances")}
     chosen["opset"] = options.opset or runs.native.translator.opset
     described = runs.native.signature

@@ -91,7 +91,7 @@ class Runs:
         """A session with the gate (shared/environments/gate/main.py)."""
 
         def start(requests: Path, out: Path, ended: Callable[[], bool]) -> None:
-            arguments: Arguments = {"requests": (requests, "requests"), "processor": (self.processor, "processor")}
+            arguments: Arguments = {"requests": (requests, "requests")}
             if self.data is not None:
                 arguments = {**arguments, "test": (self.data, "test")}
             self._run("the gate", self.gate_environment, "main.py", arguments, out, ended)
@@ -133,6 +133,9 @@ class Runs:
         """Run a program of an environment. Paths among its arguments are mounted read-only."""
         command = ["python", f"{PROGRAMS}/{program}"]
         mounts = [Mount(out, _OUT, writable=True)]
+        # No argument names it: a job that was queued before an upgrade has the gate of its own release.
+        if environment is self.gate_environment and any(self.processor.iterdir()):
+            mounts.append(Mount(self.processor, f"{_IN}/processor"))
         for name, value in arguments.items():
             if isinstance(value, tuple):
                 mounts.append(Mount(value[0], f"{_IN}/{value[1]}"))
