@@ -67,7 +67,8 @@ def test_certificate_holds_on_fresh_files(name, folder):
     if name in FIRST:
         assert found[FIRST[name][0]][0] == FIRST[name][1]
     if name == "resnet18":
-        assert "daisy" in found["label"]
+        assert (document.classes[0], document.classes[985]) == ("tench, Tinca tinca", "daisy")
+        assert found["label"][0] == document.classes[expected["0/logits"].argmax()]
     tokens = about.positions and about.tested_length
     matrix.keep(name, {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest})
 

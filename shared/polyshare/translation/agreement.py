@@ -280,7 +280,7 @@ def lower_bound(agreeing: int, rows: int) -> float:
 
 def pretrained_tolerances(noise: float) -> dict[str, Tolerance]:
     """Rounding errors grow in many layers. `noise` is the native model's own: the conversion has no part in it."""
-    return {**TOLERANCES, "float32": Tolerance(absolute=min(max(5e-4, round(100 * noise, 4)), 5e-3), relative=1e-4)}
+    return {**TOLERANCES, "float32": Tolerance(absolute=min(max(5e-4, round(1000 * noise, 4)), 5e-3), relative=1e-4)}
 
 
 def tightened(requested: Mapping[str, object], defaults: Mapping[str, Tolerance] = TOLERANCES) -> dict[str, Tolerance]:

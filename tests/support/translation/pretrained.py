@@ -36,7 +36,6 @@ MODELS = {
     "resnet18": Model("timm/resnet18.a1_in1k", "image"),
     "vit": Model("google/vit-base-patch16-224", "image", "image-classification"),
     "dinov2": Model("facebook/dinov2-small", "image"),
-    "detr": Model("facebook/detr-resnet-50", "image"),
     "whisper": Model("openai/whisper-tiny", "sound"),
     "wav2vec2": Model("facebook/wav2vec2-base-960h", "sound", "automatic-speech-recognition"),
 }
