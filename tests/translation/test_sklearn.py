@@ -154,3 +154,20 @@ def test_stricter_tolerance_rejects_the_translation(trained, tmp_path) -> None:
     options = Options.from_json({"tolerances": {"float32": {"absolute": 0.0, "relative": 0.0}}})
     with pytest.raises(TranslationFailed, match="outside the tolerance"):
         Workshop(tmp_path / "w").translate(trained("svc"), options)
+
+
+_SAVED_AS = """
+import pickle, sys, sklearn.base, sklearn.datasets, sklearn.linear_model, sklearn.tree
+sklearn.base.__version__ = "1.3.2"
+pickle.dump(sklearn.{}().fit(*sklearn.datasets.load_iris(return_X_y=True)), open(sys.argv[1], "wb"))
+"""
+
+
+@pytest.mark.slow
+def test_without_its_packages_an_old_pickle_is_refused_only_if_it_would_be_misread(tmp_path) -> None:
+    (file := tmp_path / "model" / "model.pkl").parent.mkdir()
+    run("uv:translator-sklearn", "-c", _SAVED_AS.format("linear_model.Ridge"), str(file))
+    assert "saved with scikit-learn 1.3.2, but" in Workshop(tmp_path / "a").translate(tmp_path).certificate.read_text()
+    run("uv:translator-sklearn", "-c", _SAVED_AS.format("tree.DecisionTreeClassifier"), str(file))
+    with pytest.raises(TranslationFailed, match=r"saved with scikit-learn 1\.3\.2, and .* may misread it"):
+        Workshop(tmp_path / "b").translate(tmp_path)

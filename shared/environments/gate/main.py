@@ -11,7 +11,8 @@ written last, and files n.<name>:
 | find | stages.npz (intermediate values of the native model for inputs.npz) | {"first": the first disagreement} |
 
 Large tensors of both ONNX files can be in model.onnx.data. The folder `processor` beside that of the requests has
-the tokenizer or preprocessor, if any. If the user's example can't be read, the answer to "gate" is {"unreadable": reason}.
+the tokenizer or preprocessor, if any.
+If the user's example can't be read, the answer to "gate" is {"unreadable": reason}.
 If "more" is not empty, there are new inputs.npz: of the requested round of the search ("search"), or rows outside the
 tolerance, for "find" ("where").
 

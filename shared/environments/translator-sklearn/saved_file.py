@@ -1,4 +1,4 @@
-"""Opens a skops, joblib or pickle file, only with the packages that saved it. That runs its code: use a sandbox."""
+"""Opens a skops, joblib or pickle file. That runs its code: use a sandbox."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from harness import Unsupported
+from harness import Unsupported, caveats
 
 from polyshare.pickles import versions
 
@@ -39,10 +39,7 @@ def load(path: Path) -> tuple[Any, dict[str, Any]]:
 
 
 def check_versions(path: Path) -> list[str]:
-    """Raises Unsupported if another minor version saved the file. Returns sentences for the certificate.
-
-    Such a file often loads without an error and gives other answers, which its translation would repeat.
-    """
+    """Sentences for the certificate. Raises Unsupported if the installed versions are known to misread the file."""
     with path.open("rb") as file:
         saved = versions.saved_with(file)
     here = {}
@@ -51,10 +48,13 @@ def check_versions(path: Path) -> list[str]:
             here[name] = importlib.import_module("sklearn" if name == "scikit-learn" else name).__version__
     if other := versions.differing(saved, here, parts=2):
         theirs, ours = (" and ".join(f"{name} {one[name]}" for name in other) for one in (saved, here))
-        raise Unsupported(
+        caveat = (
             f"{path.name} was saved with {theirs}, and {ours} may misread it. The command `polyshare translate` "
             f"installs the saved version, if it has wheels for the registry's Python; or train the model with {ours}"
         )
+        if versions.is_misread(saved, other):
+            raise Unsupported(caveat)
+        caveats[:] = [caveat]
     if other := versions.differing(saved, here):
         return [f"The model was saved with {name} {saved[name]}, but compared with {here[name]}." for name in other]
     return [f"The model ran with {' and '.join(map(' '.join, sorted(here.items())))}."] if len(here) > 1 else []

@@ -20,6 +20,7 @@ Answer = Callable[[Arrays], dict[str, Any]]  # inputs of a batch → outputs
 Ready = Callable[[dict[str, Any]], Answer]  # signature → answer
 Load = Callable[[Path, str], Ready]  # folder, file → ready
 
+caveats: list[str] = []  # likely causes of any later failure, such as another version; its message ends with them
 _PAUSE = 0.01  # seconds between checks for new inputs
 
 
@@ -41,7 +42,7 @@ def translate(convert: Callable[[Path, str, dict[str, Any]], tuple[bytes, dict[s
         options |= {"out": out, "processor": options.get("processor") and Path(args.model, options["processor"])}
         onnx, signature = convert(Path(args.model), args.file, options)
         (out / "candidate.onnx").write_bytes(onnx)
-        (out / "signature.json").write_text(json.dumps(signature), "utf-8")
+        (out / "signature.json").write_text(json.dumps({**signature, "caveats": caveats}), "utf-8")
 
 
 def predict(load: Load, stages: Load | None = None) -> None:
@@ -107,7 +108,7 @@ class _ReportedFailure:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: object) -> None:
         if isinstance(error, Exception):
             message = str(error) if isinstance(error, Unsupported) else f"{type(error).__name__}: {error}"
-            (self.out / "failure").write_text(message[:4000], "utf-8")
+            (self.out / "failure").write_text(". ".join([message[:3000], *caveats])[:4000], "utf-8")
             sys.exit(1)
 
 

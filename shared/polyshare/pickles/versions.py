@@ -27,6 +27,7 @@ _MARKS = (  # a package or a trait, and a pattern whose groups are its version; 
     ("lightgbm", rb"tree(?:\n|\\\\n)version=v(\d)"),
     ("lightgbm", rb"lightgbm\.(?:sklearn|basic)"),
     ("catboost", rb"catboost\.core"),
+    ("class trees", rb"TreeClassifier"),
     ("calibration", rb"sklearn\.calibration"),
     ("lightgbm 4.7", rb"_fitted_with_feature_names"),
     ("numpy 2", rb"numpy\._core"),
@@ -71,6 +72,12 @@ def differing(saved: Mapping[str, str], installed: Mapping[str, str], parts: int
         and any(a != b for a, b in zip(_numbers(version)[:parts], _numbers(installed[name]), strict=False))
         and not (version == _OLDER_LIGHTGBM and (4,) < _numbers(installed[name]) < (4, 7))
     }
+
+
+def is_misread(saved: Mapping[str, str], other: Mapping[str, str]) -> bool:
+    """Whether newer packages load a file without an error, but answer differently. `other` is from `differing`."""
+    has_counts = "class trees" in saved and () < _numbers(other.get("scikit-learn", "")) < (1, 4)
+    return has_counts or ("lightgbm" in other and "calibration" in saved)  # 1.4 reads counts in leaves as shares
 
 
 def requirements(saved: Mapping[str, str]) -> list[str]:

@@ -38,6 +38,7 @@ class Converted(msgspec.Struct, frozen=True):
     stages: bool = False  # whether predict.py can return intermediate values
     native: dict[str, Any] = {}  # passed from translate.py to predict.py
     features: list[str] = []  # the names of the columns that the model was fitted on, if it keeps them
+    caveats: list[str] = []  # likely causes of a failure
     processing: certificate.Processing | None = None
 
     def encoding(self, described: translators.Signature) -> list[certificate.Feature]:

@@ -93,7 +93,8 @@ def translate(
         if document.inputs.differing:
             where += f". Inputs that differ: {'; '.join(document.inputs.differing)}"
         reasons = "; ".join(document.reasons)
-        raise TranslationFailed(f"the translation does not agree with the model: {reasons}{where}", path)
+        message = f"the translation does not agree with the model: {reasons}{where}"
+        raise TranslationFailed(". ".join([*gated.converted.caveats, message]), path)
     for file in filter(None, (gated.model, gated.data, *(runs.processor.iterdir() if document.processing else ()))):
         file.rename(result / file.name)
     return Translated(result / "model.onnx", path, certify.metadata_of(document))
@@ -185,7 +186,7 @@ def _pass(
     if result.unreadable:
         raise Stopped(f"the example can't be used: {result.unreadable}")
     if result.facts is None or "model.onnx" not in answer or "inputs.npz" not in answer:
-        raise TranslationFailed(f"the gate refused the model: {result.refused}")
+        raise TranslationFailed(". ".join([*converted.caveats, f"the gate refused the model: {result.refused}"]))
     made = answer["model.onnx"], answer.get(DATA), answer["inputs.npz"]
     return _Gated(gate, converted, reason, signature, *made, result.facts, options)
 
