@@ -31,7 +31,7 @@ def train(call: Call) -> Answer:
     if like := call.query.get("like"):
         document = document_of(call.ports, call.caller, like)
         request = document.request.request if document.request else {}
-        if document.source or set(document.lineage[0].roles) - {"dataset"}:
+        if document.kind == "model" and (document.source or set(document.lineage[0].roles) - {"dataset"}):
             command = f"polyshare model add --like {document.id}"
             raise Invalid(f"this form can't repeat a training with its own code, packages or inputs: run {command}")
         inputs = zip(document.lineage[0].roles, document.lineage[0].parents, strict=True)
