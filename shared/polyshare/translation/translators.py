@@ -163,7 +163,7 @@ def _choosing(folder: Path, file: str, signature: Signature) -> Signature:
 
 
 def _names(folder: Path, found: list[tuple[Translator, Path]]) -> str:
-    return ", ".join(str(path.relative_to(folder)) for _, path in found[:12])
+    return ", ".join(". (the whole folder)" if one == folder else str(one.relative_to(folder)) for _, one in found[:12])
 
 
 def _unstated() -> list[Translator]:

@@ -50,7 +50,7 @@ def test_the_model_of_a_repository(files, file, found, tmp_path):
 
 @pytest.mark.parametrize("file", ["model.onnx", "config.json", "../other"])
 def test_a_wrong_choice_lists_the_models(file, tmp_path):
-    with pytest.raises(Invalid, match=r"its models: \., onnx/model.onnx, onnx/model_O2.onnx"):
+    with pytest.raises(Invalid, match=r"its models: \. \(the whole folder\), onnx/model.onnx, onnx/model_O2.onnx"):
         find(tmp_path, BERT | EXPORTS, file)
 
 
