@@ -109,6 +109,24 @@ def test_minilm_as_pt2(names, folder):
     assert translated(folder)[1].verdict == "agrees_on_generated_inputs"
 
 
+_MASKS = """
+import sys, torch
+class Net(torch.nn.Module):
+    def forward(self, x, mask):
+        masks = mask, *(torch.zeros(mask.shape).masked_fill(~mask, one) for one in (torch.finfo().min, -torch.inf))
+        return [torch.nn.functional.scaled_dot_product_attention(x, x, x, one) for one in masks]
+inputs, free = (torch.rand(2, 1, 2, 4), torch.ones(2, 1, 2, 2) > 0), {0: torch.export.Dim("batch")}
+torch.export.save(torch.export.export(Net(), inputs, dynamic_shapes=(free, free)), sys.argv[1])
+"""
+
+
+@pytest.mark.exhaustive
+def test_attention_over_nothing_with_each_kind_of_mask(folder):
+    (folder / "model").mkdir()
+    workshop.run("uv:translator-torch", "-c", _MASKS, str(folder / "model" / "a.pt2"))
+    assert translated(folder)[1].verdict == "agrees_on_generated_inputs"
+
+
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("change", "message"),

@@ -11,6 +11,8 @@ from onnx import ModelProto, helper, numpy_helper
 from onnx_graph import graphs
 from torch.nn.utils.rnn import PackedSequence
 
+_ATTENTION = "scaled_dot_product_attention"
+
 
 def packed_sequences(module: torch.nn.Module) -> None:
     """Let recurrent layers be traced that get packed sequences and whose last state alone is used.
@@ -36,21 +38,26 @@ def _with_state(layer: torch.nn.RNNBase, given: tuple[Any, ...]) -> tuple[Any, .
 def masked_attention(model: ModelProto) -> None:
     """Let attention over nothing, such as a text that is only padding, give zeros as in PyTorch, not NaN."""
     for inner in graphs(model.graph):
-        makers = {name: node.op_type for node in inner.node for name in node.output}
+        attention = (one for one in inner.node if any(_ATTENTION in about.value for about in one.metadata_props))
+        makers = {node.output[0]: node for node in attention}
         nodes: list[onnx.NodeProto] = []
         for node in inner.node:
-            attends = any("scaled_dot_product_attention" in one.value for one in node.metadata_props)
-            masked = node.op_type == "Softmax" and attends and makers.get(node.input[0]) == "Add"
-            nodes += _with_zeros(node) if masked else [node]
+            add = makers.get(node.input[0]) if node.op_type == "Softmax" and node.output[0] in makers else None
+            if add is None or add.op_type != "Add":
+                nodes.append(node)
+                continue
+            # A mask of booleans becomes the least float. In a user's own mask, PyTorch takes that for a number.
+            is_boolean = any(makers[name].op_type == "Where" for name in add.input if name in makers)
+            nodes += _with_zeros(node, np.finfo(np.float32).min if is_boolean else np.float32(-np.inf))
         del inner.node[:]
         inner.node.extend(nodes)
 
 
-def _with_zeros(softmax: onnx.NodeProto) -> list[onnx.NodeProto]:
-    """The softmax, with zeros for rows of which every number is masked: -∞, or the least float32."""
+def _with_zeros(softmax: onnx.NodeProto, least: np.float32) -> list[onnx.NodeProto]:
+    """The softmax, with zeros for rows of which every number is at most `least`."""
     given, gives = softmax.input[0], softmax.output[0]
     softmax.output[0] = f"{gives}/softmax"
-    values = {"axes": np.array([-1]), "least": np.finfo(np.float32).min, "nothing": np.float32(0)}
+    values = {"axes": np.array([-1]), "least": least, "nothing": np.float32(0)}
     return [
         softmax,
         *(

@@ -103,7 +103,8 @@ def run(
             for number, one in enumerate(inputs)
         ]
         saved = "" if output is None else "outputs.csv" if output.suffix.lower() == ".csv" else "outputs.npz"
-        options = {"inputs": files, "rules": _rules(model), "parameters": dict(parameters), "output": saved}
+        rules = _rules(model)
+        options = {"inputs": files, "rules": rules, "parameters": dict(parameters), "output": saved}
         progress(f"running on {target.provider.execution}")
         out = bench.run(
             "run.py",
@@ -113,6 +114,8 @@ def run(
         ran = bench.read(out / "ran.json", RunResult)
         if output is not None:
             shutil.move(bench.collect(out, [saved]) / saved, output)
+    if dtype := rules.get("reduced"):
+        ran.notices.append(f"notice: this is a smaller model in {dtype}; its certificate states the loss")
     return ran
 
 
