@@ -143,7 +143,7 @@ def test_a_hostile_catboost_file_is_reported(kind, good, tmp_path) -> None:
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
-        ("reads host files", "no file of the model"),
+        ("reads host files", "not a file of the model"),
         ("beyond the end", "beyond the end"),
         ("custom domain", r"."),
         ("bomb", r"memory|allocat|stopped"),
