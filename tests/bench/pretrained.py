@@ -18,7 +18,7 @@ import psutil
 from tests.bench.measure import Row, median, row
 from tests.support.translation import pretrained, workshop
 
-ROUNDS = 3
+ROUNDS = 2
 _TRANSFORMERS = """
 import sys, transformers
 from transformers.exporters.exporter_onnx import OnnxConfig, OnnxExporter
