@@ -35,7 +35,7 @@ test: setup-dev test-contracts-quick  ## the quick tests: about 5 minutes on 2 c
 test-slow: setup-dev  ## only the slow tests, with a translated model of each framework
 	$(PYTEST) -m 'slow and not exhaustive' --timeout 900
 
-test-all: setup-dev test-contracts-quick  ## the quick and the slow tests: half an hour to 40 minutes on 2 cores
+test-all: setup-dev test-contracts-quick  ## the quick and the slow tests: about 45 minutes on 2 cores
 	$(PYTEST) -m 'not exhaustive' --timeout 900
 
 test-exhaustive: setup-dev  ## the tests that make test-all leaves out (TESTS=… selects some)

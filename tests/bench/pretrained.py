@@ -1,6 +1,7 @@
 """Translating pretrained models, including gate and certificate, compared with the bare exporter: load, export, save.
 
-The example has 32 texts or 24 photos. Memory is the largest sum of all child processes' resident sets at one moment.
+The example has 32 texts or 24 photos. Memory is that of all child processes at one moment, with shared pages counted
+once (PSS), as the sandbox's limit counts them.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import shutil
 import tempfile
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from pathlib import Path
 
@@ -68,7 +69,7 @@ def _measured(function: Callable[..., object], *arguments: object) -> tuple[floa
         running = pool.submit(function, *arguments)
         while not running.done():
             with suppress(psutil.NoSuchProcess):
-                peak = max(peak, sum(one.memory_info().rss for one in psutil.Process().children(recursive=True)))
-            time.sleep(0.1)
+                peak = max(peak, sum(one.memory_full_info().pss for one in psutil.Process().children(recursive=True)))
+            wait([running], 0.5)
         running.result()
     return time.perf_counter() - started, peak / 1024**2

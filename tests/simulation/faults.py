@@ -171,8 +171,8 @@ class FaultyStore:
     def get(self, bucket: Bucket, key: str, *, limit: int = LARGEST_DOCUMENT) -> bytes:
         return self._call(f"get {key}", lambda: self._store.get(bucket, key, limit=limit))
 
-    def get_range(self, bucket: Bucket, key: str, offset: int, length: int) -> bytes:
-        return self._call(f"get {key}", lambda: self._store.get_range(bucket, key, offset, length))
+    def get_range(self, bucket: Bucket, key: str, start: int, length: int) -> bytes:
+        return self._call(f"get {key}", lambda: self._store.get_range(bucket, key, start, length))
 
     def head(self, bucket: Bucket, key: str) -> Head | None:
         return self._call(f"head {key}", lambda: self._store.head(bucket, key))
