@@ -11,6 +11,7 @@ rules:
 - {apiGroups: [argoproj.io], resources: [workflowtaskresults], verbs: [create, patch]}
 - {apiGroups: [batch], resources: [jobs], verbs: [create, get, list, watch, delete, deletecollection]}
 - {apiGroups: [""], resources: [pods], verbs: [get, list, patch]}
+- {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, delete]}
 - {apiGroups: [""], resources: [pods/log], verbs: [get]}
 - {apiGroups: [""], resources: [events], verbs: [list]}
 ---

@@ -17,6 +17,7 @@ spec:
   activeDeadlineSeconds: 1209600                          # runners set less
   ttlStrategy: {secondsAfterSuccess: 600, secondsAfterFailure: 86400}
   podGC: {strategy: OnWorkflowSuccess, deleteDelayDuration: 60s}
+  podMetadata: {labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}}
   securityContext:
     {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
   podSpecPatch: |

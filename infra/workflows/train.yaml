@@ -1,5 +1,5 @@
-# A training: fetch → run, with follow beside it → publish. Argo's own pods must reach the API server, so the run is a plain
-# Job, which fetch describes (jobs/argo/pod.py). follow reports its progress and enforces its time limit.
+# A training: place → fetch → run, with follow beside it → publish. Argo's own pods must reach the API server, so the run is a
+# plain Job, which fetch describes (jobs/argo/pod.py). follow reports its progress and enforces its time limit.
 apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata: {name: polyshare-train}
@@ -16,10 +16,13 @@ spec:
     - {name: patience, value: "1800"}                     # seconds that a run may wait for a node
     - {name: queue, value: ""}                            # Kueue's LocalQueue for trainings; {organisation} is replaced
   activeDeadlineSeconds: 1209600                          # runners set less
-  # The runner adds the claim `work`, of the size that the job needs.
+  volumeClaimTemplates:                                   # place replaces it with one of the size that the job needs
+  - metadata: {name: work}
+    spec: {accessModes: [ReadWriteOnce], storageClassName: polyshare-unsized, resources: {requests: {storage: 1Mi}}}
   volumeClaimGC: {strategy: OnWorkflowCompletion}
   ttlStrategy: {secondsAfterSuccess: 600, secondsAfterFailure: 86400}
   podGC: {strategy: OnWorkflowSuccess, deleteDelayDuration: 60s}
+  podMetadata: {labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}}
   securityContext:
     {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
   podSpecPatch: |
@@ -30,6 +33,7 @@ spec:
   templates:
   - name: main
     steps:
+    - - {name: place, template: place}
     - - {name: fetch, template: fetch}
     - - name: run
         template: run
@@ -85,10 +89,13 @@ spec:
     container:
       <<: *step
       args: [follow, --limits, "{{inputs.parameters.limits}}"]
-      volumeMounts:                                       # no claim: only the run's node may be able to mount it
+      volumeMounts: &unbound                              # no claim: only the run's node may be able to mount it
       - {name: job, mountPath: /run/polyshare, readOnly: true}
       - {name: tmp, mountPath: /tmp}
     outputs: {parameters: [{name: outcome, valueFrom: {path: /tmp/outcome.json}}]}
+  - name: place
+    retryStrategy: *again
+    container: {<<: *step, args: [place], volumeMounts: *unbound}
   - name: publish
     inputs: {parameters: [{name: outcome}]}
     retryStrategy: *again

@@ -1,5 +1,5 @@
-# A translation: one step, which creates a Job for each run (convert, gate, native run, comparison). The Jobs are isolated
-# like a training's, and mount only their own folders of the claim. All pods share it, so they run on one node.
+# A translation: place → perform, which creates a Job for each run (convert, gate, native run, comparison). The Jobs are isolated
+# like a training's, and mount only their own folders of the claim. They share it with perform, so they run on its node.
 apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata: {name: polyshare-translate}
@@ -16,10 +16,13 @@ spec:
     - {name: patience, value: "1800"}                     # seconds that a run may wait for a node
     - {name: queue, value: ""}                            # Kueue's LocalQueue for trainings; {organisation} is replaced
   activeDeadlineSeconds: 1209600                          # runners set less
-  # The runner adds the claim `work`, of the size that the job needs.
+  volumeClaimTemplates:                                   # place replaces it with one of the size that the job needs
+  - metadata: {name: work}
+    spec: {accessModes: [ReadWriteOnce], storageClassName: polyshare-unsized, resources: {requests: {storage: 1Mi}}}
   volumeClaimGC: {strategy: OnWorkflowCompletion}
   ttlStrategy: {secondsAfterSuccess: 600, secondsAfterFailure: 86400}
   podGC: {strategy: OnWorkflowSuccess, deleteDelayDuration: 60s}
+  podMetadata: {labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}}
   securityContext:
     {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
   podSpecPatch: |
@@ -29,9 +32,20 @@ spec:
   - {name: tmp, emptyDir: {sizeLimit: 256Mi}}
   templates:
   - name: main
-    retryStrategy:
+    steps:
+    - - {name: place, template: place}
+    - - name: perform
+        template: perform
+        arguments: {parameters: [{name: node, value: "{{steps.place.outputs.parameters.node}}"}]}
+  - name: perform
+    inputs: {parameters: [{name: node}]}
+    affinity:                                             # not required: that node may be gone, or full again
+      nodeAffinity:
+        preferredDuringSchedulingIgnoredDuringExecution:
+        - {weight: 100, preference: {matchFields: [{key: metadata.name, operator: In, values: ["{{inputs.parameters.node}}"]}]}}
+    retryStrategy: &again
       {limit: "5", retryPolicy: Always, expression: "lastRetry.exitCode != '3'", backoff: {duration: 5s, factor: "2"}}
-    container:
+    container: &step
       image: "{{workflow.parameters.image}}"
       imagePullPolicy: IfNotPresent
       terminationMessagePolicy: FallbackToLogsOnError     # the last lines become the workflow's message
@@ -56,3 +70,12 @@ spec:
       - {name: job, mountPath: /run/polyshare, readOnly: true}
       - {name: tmp, mountPath: /tmp}
       - {name: work, mountPath: /job}
+  - name: place
+    retryStrategy: *again
+    container:
+      <<: *step
+      args: [place]
+      volumeMounts:
+      - {name: job, mountPath: /run/polyshare, readOnly: true}
+      - {name: tmp, mountPath: /tmp}
+    outputs: {parameters: [{name: node, valueFrom: {path: /tmp/node}}]}

@@ -6,12 +6,14 @@ import json
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
 import httpx
 import pytest
+import yaml
 
 import polyshare.jobs.argo.follow as following
 from polyshare.errors import Unavailable
@@ -27,7 +29,8 @@ from tests.support.job_platform import Platform
 from tests.support.job_platform import serving as serving_platform
 from tests.support.kube_stub import Kube
 from tests.support.kube_stub import serving as serving_kube
-from tests.support.paths import CACHE
+from tests.support.machine import wait_until
+from tests.support.paths import CACHE, ROOT
 
 IMAGE = "oci:registry.example.org/trainer@sha256:" + "ab" * 32
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3", "threads": "1"}
@@ -53,7 +56,7 @@ class Workflow:
 
     def __init__(self, kube: Kube, job: Job, folder: Path, **cluster: Any) -> None:
         self.kube, self.folder = kube, folder
-        (folder / "job").write_text(json.dumps({**asdict(job), "requires": {"organisation": "acme"}}))
+        (folder / "job").write_text(json.dumps({**asdict(job), "requires": {"organisation": "acme", **job.requires}}))
         self.environ = {
             "POLYSHARE_JOB": str(folder / "job"),
             "POLYSHARE_CLUSTER": json.dumps({"image": "functions", "patience": 2, **cluster}),
@@ -87,7 +90,7 @@ def run(kube: Kube, status: Mapping[str, Any], log: bytes = b"", name: str = "w-
     """A run's Job and pod in the cluster."""
     first = {"terminated": {"exitCode": 0}}
     labels = {"batch.kubernetes.io/job-name": name}
-    kube.objects["jobs", name] = {"metadata": {"name": name}, "status": {}}
+    kube.objects["jobs", name] = {"metadata": {"name": name, "uid": name}, "status": {}}
     kube.objects["pods", name + "-x"] = {
         "metadata": {"name": name + "-x", "labels": labels},
         "status": {"initContainerStatuses": [{"name": "offline", "image": "f", "state": first}], **status},
@@ -112,8 +115,48 @@ def condition(kind: str, status: str, message: str) -> dict[str, Any]:
 
 
 def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> Outcome:
-    tails: list[str] = [] if log is None else log
-    return follow(kube.api(folder), "w-1-run", LIMITS, patience, cancelled=lambda: False, on_log=tails.append)
+    told = ([] if log is None else log).append
+    return follow(kube.api(folder), "w-1-run", LIMITS, patience, cancelled=lambda: False, on_log=told, is_bound=False)
+
+
+def test_place_sizes_the_claim_and_asks_for_the_room_of_the_run(kube: Kube, platform: Platform, tmp_path: Path) -> None:
+    job = job_of(platform, limits={"gpus": 2, "memory_bytes": 2**33, "cpus": 4})
+    job = replace(job, requires={"volume": str(20 * 2**30), "volume_class": "fast"})
+    workflow = Workflow(kube, job, tmp_path, queue="{organisation}", node_selector={"pool": "gpu"})
+    (unsized,) = yaml.safe_load((ROOT / "infra/workflows/train.yaml").read_text())["spec"]["volumeClaimTemplates"]
+    kube.create("persistentvolumeclaims", {**unsized, "metadata": {"name": "w-1-work"}})
+    asked = []
+
+    def schedule() -> None:
+        wait_until(lambda: "for its turn in the cluster's queue" in str(platform.reports.get(job.id)))
+        asked.extend(kube.of("jobs"))
+        run(kube, {"phase": "Pending"}, name="w-1-run-room")
+        kube.objects["pods", "w-1-run-room-x"]["spec"] = {"nodeName": "large"}
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(schedule)
+        assert workflow.step().place()
+    assert (tmp_path / "node").read_text() == "large"
+    assert kube.of("jobs") == []
+    (claim,) = kube.of("persistentvolumeclaims")
+    assert (claim["spec"]["storageClassName"], claim["spec"]["resources"]["requests"]["storage"]) == ("fast", "23Gi")
+    assert workflow.step().fetch()
+    room, real = (described["spec"]["template"]["spec"] for described in (asked[0], workflow.manifest()))
+    assert room["containers"][0]["resources"] == real["containers"][0]["resources"]
+    assert (room["nodeSelector"], room["volumes"]) == (real["nodeSelector"], real["volumes"])
+
+
+def test_a_job_without_room_fails_before_it_fetches(kube: Kube, platform: Platform, tmp_path: Path) -> None:
+    job = job_of(platform)
+    run(kube, {"phase": "Pending", **condition("PodScheduled", "False", NO_ROOM)}, name="w-1-run-room")
+    assert not Workflow(kube, job, tmp_path, patience=0).step().place()
+    assert platform.completions[job.id]["reason"].endswith(f"no node can take it: {NO_ROOM}")
+
+
+def test_a_run_that_lost_its_room_gets_another_attempt(kube: Kube, platform: Platform, tmp_path: Path) -> None:
+    run(kube, {"phase": "Pending", **condition("PodScheduled", "False", NO_ROOM)})
+    with pytest.raises(Disrupted, match="no more room where its volume is"):
+        Workflow(kube, job_of(platform), tmp_path, patience=0).step().follow(LIMITS)
 
 
 def test_training_runs_all_steps(kube: Kube, platform: Platform, tmp_path: Path) -> None:

@@ -165,11 +165,10 @@ def test_a_workflow_has_the_volume_and_the_nodes_that_its_job_needs(kube: Kube, 
     for number, requires in enumerate(needs):
         runner.submit(replace(job(f"j{number}"), requires=requires))
     large, first, other = [item["spec"] for item in kube.of("workflows")]
-    (claim,) = large["volumeClaimTemplates"]
-    assert claim["metadata"]["name"] == "work"
-    assert claim["spec"]["resources"]["requests"]["storage"] == "23Gi"
-    assert claim["spec"]["storageClassName"] == "fast"
-    assert "arguments" not in large
+    requires = json.loads(kube.of("secrets")[0]["stringData"]["job"])["requires"]
+    assert requires == {"volume": str(20 * 2**30), "volume_class": "fast"}
+    assert large.keys() == {"workflowTemplateRef", "activeDeadlineSeconds"}, "what templateReferencing: Strict allows"
+    assert first.keys() == {*large, "arguments"}
     chosen = [{p["name"]: json.loads(p["value"]) for p in spec["arguments"]["parameters"]} for spec in (first, other)]
     assert chosen == [
         {"node-selector": {"gpu": "a100"}, "tolerations": []},

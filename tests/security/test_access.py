@@ -13,6 +13,7 @@ from polyshare.catalogue.tables import jobs
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import digest_bytes
 from polyshare.errors import Forbidden, NotFound
+from polyshare.operations.jobs.requests import begin
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
@@ -92,6 +93,9 @@ def test_job_uses_its_requesters_access_from_another_organisation(world: World) 
 
 def test_job_reads_are_in_the_audit_log(world: World, shared: str) -> None:
     model = world.model(shared, translate=False)
+    world.deliver()
+    for job in world.runner.queue.values():  # on a cluster, two steps begin it
+        begin(world.ports, job.id, job.token, job.attempt)
     world.settle()
     log = world.get("govern", "/audit", replace(ADMIN, organisations={"other": Role.ADMIN})).entries
     (read,) = (entry for entry in log if entry.action == "read")

@@ -22,6 +22,7 @@ from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter
 from polyshare.sandbox import environment, gpus
 from polyshare.sandbox.choose import choose
+from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
 
 _ENTRY = ("path", "size", "digest", "parts")
@@ -70,6 +71,17 @@ def perform(job: Job, client: httpx.Client, place: Place, *, cancelled: Callable
 def give_up(job: Job, client: httpx.Client, place: Place, reason: str) -> None:
     """Report a job as failed without running it."""
     _attempt(job, client, place, lambda attempt: attempt.failure(reason))
+
+
+def wait(job: Job, client: httpx.Client, place: Place, for_room: Callable[[Limits, Reporter], None]) -> bool:
+    """Wait for room for a job's limits. Returns False if that failed, or if the attempt is fenced."""
+    found: list[bool] = []
+
+    def act(attempt: _Attempt) -> None:
+        attempt.wait(for_room)
+        found.append(True)
+
+    return _attempt(job, client, place, act) and bool(found)
 
 
 def fetch(job: Job, client: httpx.Client, place: Place) -> Fetched | None:
@@ -197,6 +209,9 @@ class _Attempt:
         (listed,) = self._document["channels"]["inbox"]
         entries = ingest(self._remote, listed, self._place.work, self._report.say)
         return self._completion("ingested", entries, {}) | {"run": {}}  # a dataset has no run record
+
+    def wait(self, for_room: Callable[[Limits, Reporter], None]) -> None:
+        for_room(self._limits, self._report)
 
     def before(self) -> Fetched:
         """Prepare the environment and the inputs of a training."""

@@ -60,7 +60,7 @@ def documents(**parameters: str) -> Iterator[dict[str, Any]]:
 
 def _change_owner(spec: dict[str, Any]) -> None:
     for template in spec["templates"]:
-        if template["name"] in ("fetch", "main") and "container" in template:
+        if template["name"] in ("fetch", "perform", "main") and "container" in template:
             template["initContainers"] = [
                 {
                     "name": "chown",

@@ -18,7 +18,7 @@ locals {
           templates = [
             for template in try(document.spec.templates, []) : merge(
               template,
-              { for key, value in { initContainers = [local.chown] } : key => value if var.chown_volume && contains(["fetch", "main"], template.name) && can(template.container) },
+              { for key, value in { initContainers = [local.chown] } : key => value if var.chown_volume && contains(["fetch", "perform", "main"], template.name) && can(template.container) },
             )
           ]
           arguments = {

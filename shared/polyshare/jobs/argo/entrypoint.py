@@ -1,7 +1,7 @@
-"""The steps of a job's workflow on a cluster: `python -m polyshare.jobs.argo.entrypoint fetch|follow|publish|perform`.
+"""The steps of a job's workflow on a cluster: `python -m polyshare.jobs.argo.entrypoint STEP`.
 
-A training is fetch → run beside follow → publish. It survives the loss of any pod of ours: Argo repeats the step. An
-ingest is one step, `perform`, and so is a translation with its many small runs. The job and its token come in a Secret.
+A training is place → fetch → run beside follow → publish. It survives the loss of any pod of ours: Argo repeats the
+step. An ingest is one step, `perform`; a translation is place → perform. The job and its token come in a Secret.
 Steps pass files to each other on the workflow's claim, in a folder that runs don't mount.
 Exit status: 0 continue; 3 this attempt has ended, or has reported its failure; anything else: repeat the step.
 """
@@ -22,7 +22,8 @@ from polyshare.errors import Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.follow import Disrupted, Outcome, follow, keep_log, with_last_lines
 from polyshare.jobs.argo.kubernetes import JOBS, KubernetesApi
-from polyshare.jobs.argo.pod import Cluster, Volume, dumps, manifest
+from polyshare.jobs.argo.placement import find_node, size_claim
+from polyshare.jobs.argo.pod import Cluster, Volume, dumps, in_queue, manifest
 from polyshare.jobs.argo.sandbox import ClusterSandbox
 from polyshare.jobs.job import Job
 from polyshare.jobs.remote import Remote
@@ -39,7 +40,7 @@ _log = logging.getLogger("polyshare.step")
 def main() -> None:
     """Run one step."""
     parser = argparse.ArgumentParser(description="One step of a job's workflow.")
-    parser.add_argument("step", choices=("fetch", "follow", "publish", "perform"))
+    parser.add_argument("step", choices=("place", "fetch", "follow", "publish", "perform"))
     parser.add_argument("--limits", type=json.loads, help="of the run, as fetch wrote them")
     parser.add_argument("--outcome", type=json.loads, help="of the run, as follow wrote it")
     arguments = parser.parse_args()
@@ -47,6 +48,7 @@ def main() -> None:
     logging.getLogger("httpx").setLevel(logging.WARNING)  # it would log presigned URLs
     os.umask(0o022)
     actions: dict[str, Callable[[Step], bool]] = {
+        "place": Step.place,
         "fetch": Step.fetch,
         "follow": lambda step: step.follow(Limits.from_json(arguments.limits)),
         "publish": lambda step: step.publish(Outcome.from_json(arguments.outcome)),
@@ -91,6 +93,17 @@ class Step:
         labels = {"polyshare.job": self._job.id}
         self._volume = Volume(self._root, f"{workflow}-work", owner, labels, environ.get("POLYSHARE_NODE", ""))
 
+    def place(self) -> bool:
+        """Make the job's volume where a node has room for its run. Output parameter: that node."""
+        api, name = self._api(), f"{self._run}-room"
+
+        def wait(limits: Limits, reporter: Reporter) -> None:
+            size_claim(api, self._volume, self._job.requires)
+            node = find_node(api, name, self._job, limits, self._cluster, self._volume, reporter)
+            (self._out / "node").write_text(node)
+
+        return steps.wait(self._job, self._client, steps.Place(self._out, self._out, builder=BUILDER), wait)
+
     def fetch(self) -> bool:
         """Fetch and verify the inputs. Output parameters: the run's Job and its limits."""
         place = self._place(fresh=True)
@@ -100,10 +113,7 @@ class Step:
         state = {"document": fetched.document, "begun": fetched.begun}
         (self._root / "state.json").write_text(json.dumps(state))
         described = manifest(fetched.run, self._run, self._cluster, self._volume)
-        if self._cluster.queue:  # Kueue lets it run when it is its turn
-            queue = self._cluster.queue.replace("{organisation}", self._job.requires.get("organisation", ""))
-            described["metadata"]["labels"] = {**described["metadata"]["labels"], "kueue.x-k8s.io/queue-name": queue}
-            described["spec"]["suspend"] = True
+        in_queue(described, self._cluster, self._job)
         (self._out / "run.json").write_text(dumps(described))
         (self._out / "limits.json").write_text(json.dumps(fetched.run.limits.to_json()))
         return True

@@ -26,6 +26,7 @@ _IMAGE_PROBLEMS = (*_PULLING, "InvalidImageName", "ErrImageNeverPull")
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 # The scheduler's words when no node could take the pod, even if nothing else ran there.
 _TOO_LARGE = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
+_NO_NODE = "no node can take it"
 _GROWTH = 60.0  # seconds within which an autoscaler says that it adds a node
 _GROWS = ("TriggeredScaleUp", "Nominated")  # its events: of the Cluster Autoscaler, and of Karpenter
 
@@ -59,12 +60,15 @@ def follow(
     cancelled: Callable[[], bool],
     on_log: Callable[[str], None],
     on_stage: Callable[[str], None] = ignore_log,
+    is_bound: bool = True,
 ) -> Outcome:
     """Wait until Job `name` has ended, and end it when its time is up. Raises Disrupted if it must run again.
 
     While it can't start, `on_log` gets the reason. After `patience` seconds it fails with that reason, or after a
     minute if no node could ever take it. It waits without limit for its image, which may be pushed at any time, and for
     its turn in the cluster's queue. `on_stage` gets "waiting" and "running".
+
+    A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     """
     started = time.monotonic()
     answered = started
@@ -74,7 +78,7 @@ def follow(
             api.delete(JOBS, name)
             return Outcome(Finished("cancelled", "it was cancelled", None, 0, 0, 0))
         try:
-            job, pod = api.get(JOBS, name), _pod_of(api, name)
+            job, pod = api.get(JOBS, name), pod_of(api, name)
             seen = seen or job is not None
             if job is None and (seen or time.monotonic() - started > _CREATION):
                 reason = "was deleted while it ran" if seen else "was not created: see step `run` of its workflow"
@@ -91,6 +95,8 @@ def follow(
                 ran = ran or (pod is not None and bool(_state(pod, RUN).get("running")))
                 on_stage("running" if ran else "waiting")
                 outcome = _supervise(api, name, pod, limits, on_log, time.monotonic() - started, patience)
+                if outcome is not None and is_bound and _NO_NODE in outcome.finished.reason:
+                    raise Disrupted(f"there is no more room where its volume is; {outcome.finished.reason}")
             if outcome is not None:
                 if outcome.pod:
                     on_stage("running")
@@ -218,7 +224,7 @@ def _start_problem(api: KubernetesApi, job: str, pod: Object | None) -> str:
         return f"the cluster refuses its pod: {refusal}" if refusal else ""
     unscheduled = next((c for c in _conditions(pod) if c["type"] == "PodScheduled" and c["status"] == "False"), None)
     if unscheduled is not None:
-        return f"no node can take it: {unscheduled.get('message', '')}"
+        return f"{_NO_NODE}: {unscheduled.get('message', '')}"
     for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
         waiting = status["state"].get("waiting") or {}
         reason = waiting.get("reason")
@@ -230,7 +236,7 @@ def _start_problem(api: KubernetesApi, job: str, pod: Object | None) -> str:
     return ""
 
 
-def _pod_of(api: KubernetesApi, job: str) -> Object | None:
+def pod_of(api: KubernetesApi, job: str) -> Object | None:
     """The Job's pod. There is at most one, because a Job never retries within an attempt."""
     return next(iter(api.list(PODS, f"batch.kubernetes.io/job-name={job}")), None)
 

@@ -40,6 +40,7 @@ def kind(group_version: str, plural: str) -> Resource:
 WORKFLOWS = kind("argoproj.io/v1alpha1", "workflows")
 JOBS = kind("batch/v1", "jobs")
 PODS = kind("v1", "pods")
+CLAIMS = kind("v1", "persistentvolumeclaims")
 SECRETS = kind("v1", "secrets")
 EVENTS = kind("v1", "events")
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.errors import Invalid
+from polyshare.jobs.job import Job
 from polyshare.sandbox.environment import digest_of
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, Prepared, Run
@@ -112,6 +113,14 @@ def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str,
             "template": {"metadata": {"labels": labels}, "spec": spec},
         },
     }
+
+
+def in_queue(described: dict[str, Any], cluster: Cluster, job: Job) -> None:
+    """Put a Job in the cluster's queue, if there is one: Kueue lets it run when it is its turn."""
+    if cluster.queue:
+        queue = cluster.queue.replace("{organisation}", job.requires.get("organisation", ""))
+        described["metadata"]["labels"] = {**described["metadata"]["labels"], "kueue.x-k8s.io/queue-name": queue}
+        described["spec"]["suspend"] = True
 
 
 def dumps(document: Mapping[str, Any]) -> str:

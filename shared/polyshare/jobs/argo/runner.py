@@ -16,17 +16,11 @@ from typing import Any
 
 from argo_workflows.api_client import ApiClient
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1Arguments as Arguments
-from argo_workflows.models import IoArgoprojWorkflowV1alpha1Metadata as PodMetadata
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1Parameter as Parameter
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1Workflow as Workflow
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1WorkflowSpec as WorkflowSpec
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1WorkflowTemplateRef as WorkflowTemplateRef
-from argo_workflows.models import (
-    ObjectMeta,
-    PersistentVolumeClaim,
-    PersistentVolumeClaimSpec,
-    VolumeResourceRequirements,
-)
+from argo_workflows.models import ObjectMeta
 
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs.argo.kubernetes import SECRETS, WORKFLOWS, KubernetesApi
@@ -36,7 +30,6 @@ _JOB, _ATTEMPT = "polyshare.job", "polyshare.attempt"
 _PHASE = "workflows.argoproj.io/phase"  # a label that Argo keeps
 _ID = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,48}[a-z0-9])?")  # so that name, attempt and Argo's suffix fit a label
 _ENDED = ("Succeeded", "Failed", "Error")
-_GIB = 1024**3
 
 
 class ArgoRunner:
@@ -55,7 +48,7 @@ class ArgoRunner:
         if job.attempt > 1:
             self._delete(f"{_JOB}={job.id},{_ATTEMPT}!={int(job.attempt)}")
         labels = {_JOB: job.id, _ATTEMPT: str(int(job.attempt))}
-        document = json.dumps({**asdict(job), "requires": dict(job.requires)})
+        document = json.dumps({**asdict(job), "requires": {**job.requires, "volume_class": self._volumes}})
         secret = {"metadata": {"name": name, "labels": labels}, "stringData": {"job": document}}
         try:
             self._api.create(SECRETS, secret)
@@ -100,14 +93,11 @@ class ArgoRunner:
         self._api.delete(SECRETS, labels=selector)
 
     def _workflow(self, name: str, labels: dict[str, str], job: Job) -> Workflow:
-        """The workflow; what it does not set comes from its template."""
+        """The workflow. It sets only what templateReferencing: Strict allows; the rest comes from its template."""
         spec = WorkflowSpec(
             workflow_template_ref=WorkflowTemplateRef(name=f"polyshare-{job.action}"),
-            pod_metadata=PodMetadata(labels=labels),
             active_deadline_seconds=max(1, int(job.deadline - time.time())),
         )
-        if job.action != "ingest":
-            spec.volume_claim_templates = [self._claim(int(job.requires.get("volume", 0)))]
         if int(job.requires.get("gpus", 0)) and self._gpu_types:
             chosen = self._gpu_types[job.requires.get("gpu_type") or next(iter(self._gpu_types))]
             values = {"node-selector": chosen.get("node_selector", {}), "tolerations": chosen.get("tolerations", [])}
@@ -115,14 +105,6 @@ class ArgoRunner:
             spec.arguments = Arguments(parameters=parameters)
         metadata = ObjectMeta(name=name, labels=labels)
         return Workflow(api_version="argoproj.io/v1alpha1", kind="Workflow", metadata=metadata, spec=spec)
-
-    def _claim(self, size: int) -> PersistentVolumeClaim:
-        """A volume for this many bytes, and for what a file system needs itself."""
-        storage = VolumeResourceRequirements(requests={"storage": f"{size * 11 // 10 // _GIB + 1}Gi"})
-        spec = PersistentVolumeClaimSpec(access_modes=["ReadWriteOnce"], resources=storage)
-        if self._volumes:
-            spec.storage_class_name = self._volumes
-        return PersistentVolumeClaim(metadata=ObjectMeta(name="work"), spec=spec)
 
 
 def _checked(job_id: str) -> str:

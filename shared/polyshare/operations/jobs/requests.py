@@ -40,10 +40,11 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         lock_job(connection, job)
         row = _authorised(connection, ports, job, token, attempt)
         asset = get_asset(connection, row.asset)
+        is_first = _last_stage(connection, asset, "queued", "started") != "started"  # several steps can begin it
         _advance(connection, ports, row, asset, "started")
         inputs = [] if row.action is Action.INGEST else readable_inputs(connection, row, asset, ports.clock.now())
         for parent, _ in inputs:
-            if parent.visibility != Visibility.PUBLIC:
+            if is_first and parent.visibility != Visibility.PUBLIC:
                 note_reader(connection, requester(row, asset), parent, ports.clock.now(), job=job, **{"for": asset.id})
         channels = channels_of(connection, ports, row, asset)
         estimates = job_limits.estimates(connection, asset.id)
@@ -228,10 +229,13 @@ def _item_json(ports: Ports, item: dict[str, Any]) -> dict[str, Any]:
     return shown
 
 
+def _last_stage(connection: sa.Connection, asset: Asset, *among: str) -> str | None:
+    query = sa.select(stages.c.stage).where(stages.c.asset == asset.id).order_by(stages.c.row.desc()).limit(1)
+    return connection.scalar(query.where(stages.c.stage.in_(among)) if among else query)
+
+
 def _advance(connection: sa.Connection, ports: Ports, row: Job, asset: Asset, stage: str) -> None:
-    last = connection.scalar(
-        sa.select(stages.c.stage).where(stages.c.asset == asset.id).order_by(stages.c.row.desc()).limit(1)
-    )
+    last = _last_stage(connection, asset)
     if last == "waiting" and stage in ("started", "preparing"):
         stage = last  # still waiting: it only checked again
     state = {"publishing": JobState.PUBLISHING, "waiting": JobState.QUEUED}.get(stage, JobState.RUNNING)
