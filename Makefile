@@ -115,7 +115,7 @@ LOCK := $(BIN)/uv pip compile -q --universal --generate-hashes --no-emit-index-u
 
 # From conda-forge, for the tests. `make setup` installs bubblewrap alone, where the system has none.
 PROGRAMS := bubblewrap caddy 'nodejs 24.*' postgresql $(if $(filter x86_64,$(shell uname -m)),minio-server)
-TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' go-nocgo
+TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' terraform-provider-http go-nocgo
 TERRAFORM := $(CURDIR)/.make/terraform
 
 lock: .make/dev  ## resolve requirements/*.txt anew

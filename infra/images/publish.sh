@@ -5,7 +5,7 @@
 #   publish.sh registry.example.org/polyshare uv:sklearn uv:torch > images.tfvars.json
 #
 # The servers' images are copied from these, so that the cluster pulls from one registry; set a variable to "" to leave one
-# out: POSTGRES, SEAWEEDFS, VALIDATOR. The variables of build.sh apply too.
+# out: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
 set -euo pipefail
 prefix=${1:?a prefix, such as registry.example.org/polyshare}
 shift
@@ -43,6 +43,7 @@ copy() {  # copy NAME SOURCE
 copy postgres "${POSTGRES-docker.io/library/postgres:18}"
 copy seaweedfs "${SEAWEEDFS-docker.io/chrislusf/seaweedfs:4.48}"
 copy validator "${VALIDATOR-docker.io/quorumengineering/quorum:22.7.4}"
+copy gateway "${GATEWAY-docker.io/library/caddy:2.11.2}"
 made[environments]=$prefix/env-
 for name in "${!made[@]}"; do printf '%s\n%s\n' "$name" "${made[$name]}"; done | $python -c '
 import json, sys

@@ -48,6 +48,8 @@ def check_objects_are_tame(key: dict[str, str]) -> None:
     with httpx.Client(verify=False) as client:
         put = client.put(signer.url("PUT", key["bucket"], name, seconds=60), headers={"content-type": "text/html"})
         assert put.status_code == 200
+        listing = client.get(signer.url("GET", key["bucket"], "", seconds=60).replace("/?", "?"))
+        assert "xml" in listing.headers["content-type"], "S3 clients list a bucket without a slash"
         headers = client.get(signer.url("GET", key["bucket"], name, seconds=60)).raise_for_status().headers
     assert headers["content-security-policy"] == "sandbox; default-src 'none'"
     assert (headers["content-disposition"], headers["x-content-type-options"]) == ("attachment", "nosniff")

@@ -17,13 +17,14 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from tests.platform import images
+from tests.platform.node import CLASS, Node
 from tests.support.cluster.images import Registry
 from tests.support.cluster.world import get, kubectl, wait
 from tests.support.paths import ROOT
 
 EXAMPLE = ROOT / "infra/terraform/examples/kubernetes"
 NAMESPACE, JOBS = "polyshare", "polyshare-jobs"
-STORE = "store.polyshare.svc.cluster.local"
+HOST, RECEIVER = "models.polyshare.test", "receiver.default.svc.cluster.local"
 _INGRESSES = {
     "kourier": "kourier-system",
     "istio": "istio-system",
@@ -31,46 +32,70 @@ _INGRESSES = {
 }  # else as it is called
 
 
-def domain() -> str:
-    """The first domain that Knative Serving assigns to its services."""
-    names = [name for name in get("-n", "knative-serving", "configmap", "config-domain")["data"] if name[0] != "_"]
-    return str(names[0])
+def has_controllers() -> bool:
+    """Whether the cluster has Knative; if not, the deployment installs it and Argo."""
+    return "services.serving.knative.dev" in kubectl("get", "crd", "-o", "name")
 
 
 class Deployment:
     """`home` contains the secrets, the variables and the state."""
 
-    def __init__(self, home: Path, registry: Registry, base: str) -> None:
-        self.home, self.registry = home, registry
-        self.secrets = home / "secrets"
+    def __init__(self, home: Path, registry: Registry, base: str, node: Node) -> None:
+        self.home, self.registry, self.node = home, registry, node
+        self.secrets, self.certificate = home / "secrets", home / "tls.crt"
         self._environ = {**os.environ, "TF_DATA_DIR": str(home / "terraform"), "TF_IN_AUTOMATION": "1", "TF_INPUT": "0"}
         self._variables = home / "test.tfvars.json"
         self._variables.write_text(json.dumps(self._describe(images.make(registry, base))))
         self._secrets("make")
         self._secrets("apply")  # the first thing that is on the cluster
+        self.renew_certificate()
+        kubectl("create", "namespace", JOBS)
+        for namespace in (NAMESPACE, JOBS):
+            login = "--docker-server=registry.polyshare.test", "--docker-username=a", "--docker-password=b"
+            kubectl("-n", namespace, "create", "secret", "docker-registry", "login", *login)
+
+    def renew_certificate(self) -> None:
+        """Put a new certificate for the address in its Secret."""
+        key = self.home / "tls.key"
+        named = "-subj", f"/CN={HOST}", "-addext", f"subjectAltName=DNS:{HOST}"
+        command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *named, "-keyout", key]
+        subprocess.run([*command, "-out", self.certificate], check=True, capture_output=True)
+        files = f"--cert={self.certificate}", f"--key={key}"
+        secret = kubectl("-n", NAMESPACE, "create", "secret", "tls", "address", *files, "--dry-run=client", "-o=json")
+        kubectl("apply", "-f", "-", stdin=secret)
 
     def _describe(self, made: dict[str, Any]) -> dict[str, Any]:
         api = get("-n", "default", "endpointslices", "-l", "kubernetes.io/service-name=kubernetes")["items"][0]
-        network = get("-n", "knative-serving", "configmap", "config-network")["data"]
-        ingress = network.get("ingress-class", network.get("ingress.class", "kourier")).partition(".")[0]
         host, port = urlsplit(f"//{self.registry.host}").hostname or "", urlsplit(f"//{self.registry.host}").port or 80
-        at = ipaddress.ip_address(socket.gethostbyname(host))
-        provisioners = {item["provisioner"] for item in get("storageclass")["items"]}
+        network: dict[str, Any] = {
+            "api": {"cidr": f"{api['endpoints'][0]['addresses'][0]}/32", "port": api["ports"][0]["port"]},
+            "registry": {"cidr": f"{ipaddress.ip_address(socket.gethostbyname(host))}/32", "port": port},
+        }
+        controllers = None
+        if has_controllers():
+            theirs = get("-n", "knative-serving", "configmap", "config-network")["data"]
+            ingress = theirs.get("ingress-class", theirs.get("ingress.class", "kourier")).partition(".")[0]
+            network["callers"] = ["knative-serving", _INGRESSES.get(ingress, ingress)]
+        else:
+            controllers = {
+                "small": self.node.is_small,
+                **json.loads(os.environ.get("POLYSHARE_TEST_CONTROLLERS", "{}")),
+            }
         return {
             "kubeconfig": os.environ["KUBECONFIG"],
             **made,
-            "domain": domain(),
-            "scheme": "http",
-            "store_url": f"http://{STORE}:8333",
-            "network": {
-                "callers": ["knative-serving", _INGRESSES.get(ingress, ingress)],
-                "api": {"cidr": f"{api['endpoints'][0]['addresses'][0]}/32", "port": api["ports"][0]["port"]},
-                "registry": {"cidr": f"{at}/32", "port": port},
-            },
-            "chown_volumes": "kubernetes.io/host-path" in provisioners,
-            "storage": {"database": "1Gi", "store": "4Gi", "ledger": "1Gi"},
+            "controllers": controllers,
+            "address": {"host": HOST, "certificate": "address", "service": {"type": "ClusterIP"}},
+            "network": network,
+            "image_pull_secret": "login",
+            "storage": {"class": CLASS, "database": "1Gi", "store": "4Gi", "ledger": "1Gi"},
             "jobs": {"parameters": {"patience": "120"}},
-            "settings": {"registries": f"http://{self.registry.host}"},
+            "settings": {
+                "registries": f"http://{self.registry.host}",
+                "webhook_destinations": RECEIVER,
+                "runner_volumes": CLASS,
+                "gpu_types": json.dumps({"any": {"tolerations": [{"operator": "Exists"}]}}),
+            },
             "wait_seconds": 1500,
         }
 

@@ -5,8 +5,11 @@ from __future__ import annotations
 import json
 import os
 import random
+import re
 import shutil
 import statistics
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -18,10 +21,10 @@ import pytest
 
 from polyshare.api import InboxCredentials
 from polyshare.errors import Unavailable
-from tests.platform.deployment import NAMESPACE, Deployment, domain, kill, pods
+from tests.platform.deployment import HOST, JOBS, NAMESPACE, RECEIVER, Deployment, kill, pods
 from tests.platform.figures import Figures
 from tests.platform.user import User
-from tests.support.cluster.world import gpus, wait
+from tests.support.cluster.world import get, gpus, kubectl, wait
 from tests.support.machine import s3
 from tests.support.paths import ROOT
 
@@ -101,8 +104,45 @@ def test_inbox_files_become_a_dataset(user: User, figures: Figures) -> None:
     wait(lambda: read_status().get("state") in ("registered", "failed", "refused"), 300)
     assert read_status()["state"] == "registered", read_status()
     user.verified("acme/dropped")
+    assert client.list_objects_v2(Bucket=key.bucket, Prefix="acme/")["KeyCount"]
     with pytest.raises(client.exceptions.ClientError):
         client.put_object(Bucket=key.bucket, Key="other/dropped/a.csv", Body=b"")
+
+
+def test_one_address_serves_page_hub_and_store_but_no_internal_function(user: User, deployment: Deployment) -> None:
+    token = deployment.token()
+    with httpx.Client(base_url=f"https://{HOST}", timeout=120) as browser:
+        front = browser.get("/", follow_redirects=True)
+        assert (front.status_code, front.url.path) == (200, "/page/")
+        assert browser.get(re.findall(r'href="([^"]+\.css[^"]*)"', front.text)[0]).status_code == 200
+        link = browser.post("/page/sign-in", json={}, headers={"authorization": f"Bearer {token}"}).json()
+        signed_in = browser.post("/page/session", data=link, headers={"origin": f"https://{HOST}"})
+        assert signed_in.headers["location"] == "/page/"
+        assert {"Secure", "Path=/page"} <= set(signed_in.headers["set-cookie"].split("; "))
+        assert "forest" in browser.get("/page/").text
+        browser.headers["authorization"] = f"Bearer {token}"
+        assert browser.get("/query_status/acme%2Fforest").json()["state"] == "trained"
+        stored = browser.get("/hf/acme/forest/resolve/main/model.skops", follow_redirects=True)
+        assert stored.content[:2] == b"PK"
+        for function in ("sweep", "anchor", "run_job", "complete_job"):
+            assert "mlaas has no" in browser.get(f"/{function}/healthz").text
+        assert browser.get("/polyshare-blobs/x").headers["content-disposition"] == "attachment"
+    script = "import huggingface_hub as h; print(h.create_repo('acme/pushed', repo_type='dataset'))"
+    hub = {**user.environ, "HF_ENDPOINT": f"https://{HOST}/hf", "HF_TOKEN": token}
+    made = subprocess.run([sys.executable, "-c", script], env=hub, capture_output=True, text=True, check=True)
+    assert made.stdout.strip() == f"https://{HOST}/hf/datasets/acme/pushed"
+
+
+def test_a_webhook_gets_its_event(user: User, deployment: Deployment) -> None:
+    run = "run", "receiver", f"--image={deployment.node.image}", "--port=80", "--expose", "--command", "--"
+    kubectl("-n", "default", *run, "python3", "-m", "http.server", "80")
+    try:
+        hook = user.json("webhook", "add", f"http://{RECEIVER}/new", "--on", "dataset")
+        user.polyshare("dataset", "add", str(small(user.home / "announced")))
+        wait(lambda: "POST /new" in kubectl("-n", "default", "logs", "receiver", check=False), 180)
+        user.polyshare("webhook", "remove", hook["id"])
+    finally:
+        kubectl("-n", "default", "delete", "pod,service", "receiver", "--wait=false")
 
 
 def test_third_party_image_runs_unless_it_requires_root(user: User, image: str) -> None:
@@ -134,11 +174,30 @@ def test_gpus_several_inputs_and_cancelling(user: User, image: str) -> None:
     assert "theirs" in json.dumps(user.verified("acme/tuned")["lineage"])
 
 
+def test_a_volume_is_made_where_the_gpu_is(user: User, deployment: Deployment, image: str) -> None:
+    """The job's small pods can run on the first node, but its GPU is on another."""
+    train = ("model", "add", "--image", image, "--no-translate", "--gpus", "1", "--dataset", "acme/dropped")
+    before = {claim["metadata"]["name"] for claim in get("-n", JOBS, "pvc")["items"]}
+    model = user.json(*train)["id"]
+    wait(lambda: "Insufficient nvidia.com/gpu" in user.status(model)["log_tail"], 300)
+    assert user.status(model)["state"] == "queued"
+
+    def volumes() -> list[str]:
+        claims = [claim for claim in get("-n", JOBS, "pvc")["items"] if claim["metadata"]["name"] not in before]
+        return [claim["spec"]["volumeName"] for claim in claims if "volumeName" in claim["spec"]]
+
+    assert not volumes(), "no zone is chosen before one has room"
+    with deployment.node.another(gpus=1) as other:
+        (volume,) = wait(volumes)
+        assert volume.startswith(other)
+        user.polyshare("cancel", model)
+
+
 def test_function_scaled_to_zero_answers_requests(user: User, figures: Figures) -> None:
     wait(lambda: not pods("serving.knative.dev/service=govern"), 300)
     times = []
     started = time.monotonic()
-    answer = httpx.get(f"http://govern.{NAMESPACE}.{domain()}/healthz", timeout=120, trust_env=False)
+    answer = httpx.get(f"https://{HOST}/govern/healthz", timeout=120)
     figures.add("from zero instances to the first answer, s", f"{time.monotonic() - started:.1f}")
     assert answer.status_code == 200
     with user.client() as client:
@@ -148,7 +207,7 @@ def test_function_scaled_to_zero_answers_requests(user: User, figures: Figures) 
             times.append(1000 * (time.monotonic() - started))
     times.sort()
     figures.add(
-        "a warm catalogue's listing through the ingress, ms: median, p95",
+        "a warm catalogue's listing through the address, ms: median, p95",
         f"{statistics.median(times):.0f}, {times[94]:.0f}",
     )
 
@@ -238,6 +297,41 @@ def test_killed_pods_lose_or_duplicate_no_registration(user: User, image: str, f
         for asset in chance.sample(sorted(ids.values()), 5):
             user.verified(asset)
     wait(lambda: records(user) == before + REGISTRATIONS + 1, 120, lambda: f"{records(user)} records, {before} before")
+
+
+def test_replacing_every_stateful_pod_loses_nothing(user: User, figures: Figures) -> None:
+    """The kubelet applies fsGroup again at each mount. The last write comes just before the store is killed."""
+    stateful = pods("statefulset.kubernetes.io/pod-name")
+    assert len(stateful) == 6, stateful
+    (user.home / "last.bin").write_bytes(data := os.urandom(20 * 2**20))
+    last = user.json("dataset", "add", "last.bin", "--name", "last")["id"]
+    for pod in stateful:
+        kill(pod)
+    started = time.monotonic()
+    wait(lambda: len(pods("statefulset.kubernetes.io/pod-name")) == 6)
+    kubectl("-n", NAMESPACE, "wait", "--for=condition=Ready", "--timeout=110s", *(f"pod/{pod}" for pod in stateful))
+    with user.client() as client:
+        new = again(lambda: client.add_dataset(small(user.home / "after"))).id
+    anchored(user, [last, new])
+    figures.add(
+        "all stateful pods replaced, until a new record is on the chain, s", f"{time.monotonic() - started:.0f}"
+    )
+    shutil.rmtree(user.home / "fetched-acme-forest")
+    for asset in ("acme/forest", "acme/digits", "acme/last"):
+        user.verified(asset)
+    assert (user.home / "fetched-acme-last/last.bin").read_bytes() == data
+
+
+def test_the_address_takes_a_renewed_certificate(user: User, deployment: Deployment) -> None:
+    deployment.renew_certificate()
+
+    def is_renewed() -> bool:
+        for pod in get("-n", NAMESPACE, "pods", "-l", "app=gateway")["items"]:
+            hourly = pod["spec"]["containers"][0]["livenessProbe"]["exec"]["command"]
+            kubectl("-n", NAMESPACE, "exec", pod["metadata"]["name"], "--", *hourly)
+        return user.polyshare("list", expect=None).returncode == 0
+
+    wait(is_renewed, 180)
 
 
 def small(file: Path) -> Path:

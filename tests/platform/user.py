@@ -1,4 +1,4 @@
-"""A local user of the deployment: the command line and the SDK, through the ingress."""
+"""A local user of the deployment: the command line and the SDK, through its address."""
 
 from __future__ import annotations
 

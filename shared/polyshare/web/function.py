@@ -51,6 +51,7 @@ from polyshare.web.request import (
     idempotency_key,
     read_body,
     read_query,
+    restore_address,
     route_path,
     session_of,
 )
@@ -122,6 +123,7 @@ class Function:
             return problem(PolyshareError(f"internal error in {self.name}: search its log for {reference}"))
 
     async def _answer(self, request: Request, path: str, log: RequestLog) -> Response:
+        restore_address(request)
         headers = {name.lower(): value for name, value in request.headers.items()}
         check_site(request.method, headers)
         method = "GET" if request.method == "HEAD" else request.method

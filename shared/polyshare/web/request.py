@@ -26,6 +26,7 @@ from polyshare.web.threads import in_thread
 
 LARGEST_BODY = 32 * 1024 * 1024  # bytes: enough for a manifest of 100,000 files
 LARGEST_ANONYMOUS = 1024 * 1024  # bytes, for callers without a token
+_ADDRESS = re.compile(r"(?P<scheme>https?)://(?P<host>[a-z0-9.-]+(:[0-9]+)?)(?P<root>(/[a-zA-Z0-9._~-]+)*)")
 _JSON = re.compile(r"application/([a-z0-9.+-]+\+)?json")
 
 
@@ -91,6 +92,21 @@ def route_path(request: Request) -> str:
     raw = request.scope.get("raw_path") or request.scope["path"].encode()
     path = raw.split(b"?")[0].decode("ascii", "replace").removeprefix(request.scope.get("root_path", ""))
     return path.rstrip("/") or "/"
+
+
+def restore_address(request: Request) -> None:
+    """Give a request the scheme, host and prefix that its client used, which a gateway names in Polyshare-Address.
+
+    Knative's ingresses route by Host, and drop X-Forwarded-*. A client can change only its own links this way.
+    """
+    if "polyshare-address" not in request.headers:
+        return
+    address = _ADDRESS.fullmatch(request.headers["polyshare-address"])
+    if address is None:
+        raise Invalid("the header Polyshare-Address must be a function's URL, such as https://models.example.org/page")
+    others = [header for header in request.scope["headers"] if header[0] != b"host"]
+    request.scope["headers"][:] = [*others, (b"host", address["host"].encode())]
+    request.scope.update(scheme=address["scheme"], root_path=address["root"])
 
 
 def read_query(request: Request, route: Route, *, form: bool) -> dict[str, str]:

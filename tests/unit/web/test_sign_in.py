@@ -155,3 +155,15 @@ def test_older_clients_get_the_scope_openid_from_the_registry(issuer: Issuer) ->
     issuer_shown = links.invitation(issuer.http.world.ports).issuer
     assert issuer_shown is not None
     assert issuer_shown.scope == "openid groups"
+
+
+def test_links_and_cookies_are_for_the_address_that_a_gateway_names(issuer: Issuer) -> None:
+    def through(address: str, path: str) -> Reply:
+        headers = {"accept": "text/html", "polyshare-address": address}
+        return issuer.http.call("page", "GET", path, caller=None, headers=headers)
+
+    address = "https://models.example.org/page"
+    assert {"Secure", "Path=/page"} <= set(through(address, "/issuer").headers["set-cookie"].split("; "))
+    for path in ("/", "/missing"):
+        assert b'href="/page/static/' in through(address, path).body
+    assert through("https://models.example.org//other.example", "/").status == 400

@@ -1,9 +1,17 @@
-# polyshare on any Kubernetes with Knative Serving, Knative Eventing and Argo Workflows: it also deploys database, store and ledger.
-# See docs/deploy.md.
+# polyshare on any Kubernetes, with database, store and ledger, and optionally Knative and Argo Workflows. See docs/deploy.md.
 
 provider "kubectl" {
   config_path       = pathexpand(var.kubeconfig)
   apply_retry_count = 5
+}
+
+module "controllers" {
+  source = "../../modules/controllers"
+  count  = var.controllers == null ? 0 : 1
+
+  manifests = var.controllers.manifests
+  images    = var.controllers.images
+  small     = var.controllers.small
 }
 
 module "polyshare" {
@@ -11,11 +19,12 @@ module "polyshare" {
 
   create_namespaces = true
   images            = var.images
+  address           = var.address == null ? null : merge(var.address, { class = var.storage.class })
   domain            = var.domain
   scheme            = var.scheme
   issuer            = var.issuer
   trust_root        = var.trust_root
-  network           = var.network
+  network           = merge(var.network, { for installed in module.controllers : "callers" => installed.callers })
   chown_volumes     = var.chown_volumes
   jobs              = var.jobs
   settings          = var.settings
@@ -28,6 +37,8 @@ module "polyshare" {
   ledger   = { own = merge(var.ledger.own, { storage = { size = var.storage.ledger, class = var.storage.class } }) }
   database = { storage = { size = var.storage.database, class = var.storage.class } }
   store    = { public_endpoint = var.store_url, storage = { size = var.storage.store, class = var.storage.class } }
+
+  depends_on = [module.controllers]
 }
 
 # Wait here, not in the provider: it would taint resources that time out, and replace them.

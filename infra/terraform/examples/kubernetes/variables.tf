@@ -4,7 +4,7 @@ variable "kubeconfig" {
 
   validation {
     condition     = fileexists(pathexpand(var.kubeconfig))
-    error_message = "The file does not exist: set the kubeconfig of a cluster with Knative Serving, Knative Eventing and Argo Workflows."
+    error_message = "The file does not exist: set the kubeconfig of a cluster."
   }
 }
 
@@ -17,12 +17,30 @@ variable "images" {
     postgres     = string
     seaweedfs    = string
     validator    = string
+    gateway      = optional(string)
   })
 }
 
+variable "controllers" {
+  description = "Set it to {} to install Knative and Argo Workflows: see the module controllers. null: the cluster has them."
+  type        = object({ manifests = optional(string), images = optional(string), small = optional(bool) })
+  default     = null
+}
+
+variable "address" {
+  description = "One HTTPS address for functions, page and store: see the module gateway."
+  type = object({
+    host        = string
+    certificate = optional(string)
+    service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+  })
+  default = null
+}
+
 variable "domain" {
-  description = "Domain of Knative Serving (ConfigMap config-domain)."
+  description = "Instead of `address`: the domain of Knative Serving (ConfigMap config-domain), for one host name per function."
   type        = string
+  default     = null
 }
 
 variable "scheme" {
@@ -32,8 +50,14 @@ variable "scheme" {
 }
 
 variable "store_url" {
-  description = "URL of the store for clients, used in presigned URLs."
+  description = "Instead of `address`: the URL of the store for clients, used in presigned URLs."
   type        = string
+  default     = ""
+
+  validation {
+    condition     = var.store_url != "" || var.address != null
+    error_message = "Set address, or the URL at which your own ingress serves the store."
+  }
 }
 
 variable "network" {

@@ -59,7 +59,7 @@ locals {
       metadata = {
         name      = local.names[name]
         namespace = var.namespace
-        labels    = merge(local.labels, f.public ? {} : { "networking.knative.dev/visibility" = "cluster-local" })
+        labels    = merge(local.labels, f.public && var.own_hosts ? {} : { "networking.knative.dev/visibility" = "cluster-local" })
       }
       spec = {
         template = {

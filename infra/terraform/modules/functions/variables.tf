@@ -248,3 +248,10 @@ variable "image_pull_secret" {
   type        = string
   default     = null
 }
+
+variable "own_hosts" {
+  description = "Whether public functions get host names at Knative's ingress; false if clients reach them only through a gateway."
+  type        = bool
+  default     = true
+  nullable    = false
+}

@@ -87,16 +87,20 @@ locals {
   step_destinations = merge(
     local.inbox,
     { dns = local.dns, kubernetes = local.api, store = module.storage.destination },
-    { for caller in var.network.callers : "functions-${caller}" => { namespace = caller, labels = {}, cidr = null, ports = [80, 8012, 8080, 8081] } },
+    { for caller in var.network.callers : "functions-${caller}" => { namespace = caller, labels = {}, cidr = null, ports = local.knative_ports } },
   )
+  knative_ports = [80, 8012, 8080, 8081]
 
-  url = "${var.scheme}://{function}.${var.namespaces.functions}.${var.domain}"
+  url = var.address != null ? "https://${var.address.host}/{function}" : join(".", compact(["${var.scheme}://{function}", var.namespaces.functions, var.domain]))
+
+  # An existing store keeps its own address.
+  serves_store = var.address != null && var.store.endpoint == null && var.store.public_endpoint == ""
 
   settings = merge(
     module.storage.settings,
     {
       database           = module.database.url
-      s3_public_endpoint = var.store.public_endpoint
+      s3_public_endpoint = local.serves_store ? "https://${var.address.host}" : var.store.public_endpoint
       public_url         = local.url
       functions_url      = "http://{function}.${var.namespaces.functions}.svc.cluster.local"
       broker_url         = "http://${local.ingress.service}.knative-eventing.svc.cluster.local/${var.namespaces.functions}/polyshare"
@@ -186,11 +190,26 @@ module "functions" {
   secrets                     = var.store.by_role ? { store = "" } : {}
   jwks                        = var.issuer.jwks
   callers                     = var.network.callers
+  own_hosts                   = var.domain != null
   destinations                = local.destinations
   scale                       = var.scale
   service_account_annotations = var.service_account_annotations
   pods                        = var.pods
   image_pull_secret           = var.image_pull_secret
+
+  depends_on = [kubectl_manifest.closed]
+}
+
+module "gateway" {
+  source = "../gateway"
+  count  = var.address == null ? 0 : 1
+
+  namespace    = var.namespaces.functions
+  image        = var.images.gateway
+  address      = var.address
+  functions    = { names = module.functions.public, via = var.network.callers, ports = local.knative_ports }
+  buckets      = local.serves_store ? { blobs = var.store.buckets.blobs, inbox = var.store.buckets.inbox } : null
+  chown_volume = var.chown_volumes
 
   depends_on = [kubectl_manifest.closed]
 }

@@ -21,7 +21,7 @@ variable "create_namespaces" {
 }
 
 variable "images" {
-  description = "Images, by digest, as infra/images/publish.sh prints them. `environments` is the prefix of the images of jobs; the last three are required only for the servers deployed by this module."
+  description = "Images, by digest, as infra/images/publish.sh prints them. `environments` is the prefix of the images of jobs; the last four are required only for the servers deployed by this module."
   type = object({
     functions    = string
     ledger       = string
@@ -29,18 +29,34 @@ variable "images" {
     postgres     = optional(string)
     seaweedfs    = optional(string)
     validator    = optional(string)
+    gateway      = optional(string)
   })
   nullable = false
 }
 
+variable "address" {
+  description = "One HTTPS address for functions, page and store: see the module gateway."
+  type = object({
+    host        = string
+    certificate = optional(string)
+    service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+    class       = optional(string)
+  })
+  default = null
+}
+
 variable "domain" {
-  description = "Domain of Knative Serving: the host name of a function is <function>.<namespace>.<domain>."
+  description = "Domain of Knative Serving, to give each function a host name: <function>.<namespace>.<domain>. Optional with `address`."
   type        = string
-  nullable    = false
+  default     = null
 
   validation {
-    condition     = can(regex("^[a-z0-9.-]+$", var.domain))
+    condition     = var.domain == null || can(regex("^[a-z0-9.-]+$", var.domain))
     error_message = "A domain must have only lower-case letters, digits, dots and hyphens, such as models.example.org."
+  }
+  validation {
+    condition     = var.domain != null || var.address != null
+    error_message = "Set address, for one host name, or domain, for one host name per function."
   }
 }
 
@@ -117,7 +133,7 @@ variable "database" {
 }
 
 variable "store" {
-  description = "An existing S3 store (`endpoint`; `at`: address range and port), or SeaweedFS deployed by this module. `public_endpoint` is the URL for clients. `by_role`: use roles of the ServiceAccounts instead of keys; the buckets must exist."
+  description = "An existing S3 store (`endpoint`; `at`: address range and port), or SeaweedFS deployed by this module. `public_endpoint` is its URL for clients, unless `address` serves it. `by_role`: use roles of the ServiceAccounts instead of keys; the buckets must exist."
   type = object({
     endpoint        = optional(string)
     by_role         = optional(bool, false)

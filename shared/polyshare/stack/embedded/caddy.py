@@ -87,7 +87,7 @@ def _configuration(address: Address, ports: Mapping[str, int], functions_port: i
         },
     }
     objects = [tame, *proxy(ports["weed_s3"])]
-    public = [f"/{BUCKETS[name]}/*" for name in ("blobs", "inbox")]
+    public = [f"/{BUCKETS['blobs']}/*", f"/{BUCKETS['inbox']}/*", f"/{BUCKETS['inbox']}"]  # the last for listings
     tls: dict[str, object] = {}
     if address.certificate == "internal":
         tls = {"automation": {"policies": [{"subjects": [address.host], "issuers": [{"module": "internal"}]}]}}

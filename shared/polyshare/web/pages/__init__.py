@@ -72,7 +72,7 @@ def respond(request: Request, answer: Page | Redirect | File, status: int) -> Re
     if isinstance(answer, Redirect):
         target = root + answer.path if answer.path.startswith("/") else answer.path
         response = Response(status_code=303, headers={"location": target})
-        secure = "https" in (request.url.scheme, request.headers.get("x-forwarded-proto"))
+        secure = "https" in (request.scope["scheme"], request.headers.get("x-forwarded-proto"))
         for name, value, seconds in ((SECRET, answer.secret, 600), (COOKIE, answer.session, None)):
             if value is not None:
                 age = seconds if value else 0

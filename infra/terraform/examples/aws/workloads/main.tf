@@ -5,17 +5,27 @@ provider "kubectl" {
   apply_retry_count = 5
 }
 
+module "controllers" {
+  source = "../../../modules/controllers"
+  count  = var.controllers == null ? 0 : 1
+
+  manifests = var.controllers.manifests
+  images    = var.controllers.images
+  small     = var.controllers.small
+}
+
 module "polyshare" {
   source = "../../../modules/polyshare"
 
   namespaces = var.cloud.namespaces
   images     = var.images
+  address    = var.address == null ? null : merge(var.address, { class = one([for class in kubectl_manifest.volumes : local.class.metadata.name]) })
   domain     = var.domain
   issuer     = { url = var.issuer }
   trust_root = var.trust_root
   database   = { url = var.cloud.database, at = { cidr = var.cloud.cidr } }
   ledger     = { rpc = var.ledger.rpc, at = { cidr = var.ledger.cidr, port = var.ledger.port } }
-  network    = { callers = var.callers, api = { cidr = var.cloud.cidr, port = 443 }, keys = { cidr = "0.0.0.0/0" } }
+  network    = { callers = try(module.controllers[0].callers, var.callers), api = { cidr = var.cloud.cidr, port = 443 }, keys = { cidr = "0.0.0.0/0" } }
   jobs       = var.jobs
   scale      = var.scale
 
@@ -36,6 +46,8 @@ module "polyshare" {
   service_account_annotations = merge([for role, accounts in var.cloud.accounts : {
     for account in accounts : replace(account, "-", "_") => { "eks.amazonaws.com/role-arn" = var.cloud.roles[role] }
   }]...)
+
+  depends_on = [module.controllers]
 }
 
 # Inbox notifications: the source can neither sign events nor add a token, so it sends them to sweep, which is not public.

@@ -27,12 +27,29 @@ variable "cloud" {
 
 variable "images" {
   description = "Images, by digest, in the repositories of ../cloud, as infra/images/publish.sh prints them."
-  type        = object({ functions = string, ledger = string, environments = optional(string) })
+  type        = object({ functions = string, ledger = string, environments = optional(string), gateway = optional(string) })
+}
+
+variable "controllers" {
+  description = "Set it to {} to install Knative and Argo Workflows: see the module controllers. null: the cluster has them."
+  type        = object({ manifests = optional(string), images = optional(string), small = optional(bool) })
+  default     = null
+}
+
+variable "address" {
+  description = "One HTTPS address for functions and page: see the module gateway."
+  type = object({
+    host        = string
+    certificate = optional(string)
+    service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+  })
+  default = null
 }
 
 variable "domain" {
-  description = "Domain of Knative Serving."
+  description = "Instead of `address`: the domain of Knative Serving (ConfigMap config-domain), for one host name per function."
   type        = string
+  default     = null
 }
 
 variable "issuer" {

@@ -144,3 +144,26 @@ run "no_ledger_is_refused" {
 
   expect_failures = [var.ledger]
 }
+
+run "one_address_replaces_the_functions_host_names" {
+  command = plan
+
+  variables {
+    images  = merge(var.images, { gateway = "registry.example.org/gateway@sha256:6666666666666666666666666666666666666666666666666666666666666666" })
+    domain  = null
+    address = { host = "models.example.org" }
+  }
+
+  assert {
+    condition     = output.url == "https://models.example.org/{function}" && output.settings.s3_public_endpoint == ""
+    error_message = "The address is wrong, or an existing store lost its own."
+  }
+  assert {
+    condition     = module.functions.manifests["service/page"].metadata.labels["networking.knative.dev/visibility"] == "cluster-local"
+    error_message = "A function can be reached without the gateway."
+  }
+  assert {
+    condition     = !can(regex("sweep|anchor|run-job|complete-job", module.gateway[0].manifests.config.data.Caddyfile))
+    error_message = "The gateway serves an internal function."
+  }
+}

@@ -1,0 +1,108 @@
+# Knative Serving and Eventing, an ingress for Knative, and Argo's workflow controller, from their makers' files.
+locals {
+  releases = jsondecode(file("${path.module}/releases.json"))
+  files = merge([for release in values(local.releases) : {
+    for path, sha256 in release.files : "${release.folder}/${path}" => { sha256 = sha256, namespace = try(release.namespace, null) }
+  }]...)
+
+  downloaded = [for path, file in local.files : { text = data.http.file[path].response_body, namespace = file.namespace }]
+  own        = [for name in ["argo.yaml", "ingress.yaml"] : { text = file("${path.module}/${name}"), namespace = null }]
+
+  image = "/(?P<registry>gcr.io/knative-releases|quay.io|docker.io)/(?P<name>[a-z0-9._/-]+)(?P<version>[:@][\\w.:@-]+)/"
+  texts = [for source in concat(local.downloaded, local.own) : merge(source, {
+    text = replace(replace(replace(
+      source.text,
+      "/(argoproj/[a-z-]+):latest/", "$1:${local.releases.argo.version}"),
+      local.image, replace(var.images, "{", "$${")),
+    "/(requests:\\s+cpu:) (\\w+)/", var.small ? "$1 10m" : "$1 $2")
+  })]
+
+  documents = flatten([for source in local.texts : [
+    for document in [for text in split("\n---\n", source.text) : try(yamldecode(text), null)] : merge(document, {
+      metadata = merge({ for namespace in compact([source.namespace]) : "namespace" => namespace if !contains(local.unspaced, document.kind) }, document.metadata)
+    }) if can(document.kind)
+  ]])
+  unspaced = ["ClusterRole", "CustomResourceDefinition", "PriorityClass"] # of the kinds in Argo's files
+
+  settings = {
+    "ConfigMap/knative-serving/config-network"    = { ingress-class = "traefik.ingress.networking.knative.dev" }
+    "ConfigMap/knative-serving/config-deployment" = var.small ? { queue-sidecar-cpu-request = "1m" } : {}
+  }
+
+  named = { for document in local.documents : "${document.kind}/${try(document.metadata.namespace, "")}/${document.metadata.name}" => document }
+  manifests = {
+    for key, document in local.named : key => merge(
+      # The rules of an aggregated role are Kubernetes' to fill in.
+      { for field, value in document : field => value if field != "rules" || !can(document.aggregationRule) },
+      { for data in [lookup(local.settings, key, {})] : "data" => merge(document.data, data) if length(data) > 0 },
+    ) if key != "Deployment/knative-eventing/job-sink" # not used
+  }
+
+  stage = {
+    for key, document in local.manifests : key => lookup(
+      { Namespace = "kinds", CustomResourceDefinition = "kinds", Deployment = "controllers", MutatingWebhookConfiguration = "webhooks", ValidatingWebhookConfiguration = "webhooks" },
+      document.kind, "settings",
+    )
+  }
+}
+
+data "http" "file" {
+  for_each = local.files
+
+  url = "${var.manifests}/${each.key}"
+
+  retry {
+    attempts = 3
+  }
+
+  lifecycle {
+    postcondition {
+      condition     = sha256(self.response_body) == each.value.sha256
+      error_message = "${self.url} is not the pinned file: its status is ${self.status_code}, and its SHA-256 is not that in releases.json."
+    }
+  }
+}
+
+resource "kubectl_manifest" "kinds" {
+  for_each = { for key, document in local.manifests : key => document if local.stage[key] == "kinds" }
+
+  yaml_body         = yamlencode(each.value)
+  server_side_apply = true
+  force_conflicts   = true
+  wait              = true # wait for deletion
+}
+
+resource "kubectl_manifest" "settings" {
+  for_each = { for key, document in local.manifests : key => document if local.stage[key] == "settings" }
+
+  yaml_body         = yamlencode(each.value)
+  server_side_apply = true
+  force_conflicts   = true
+
+  depends_on = [kubectl_manifest.kinds]
+}
+
+# After the objects that they would check: no controller answers yet.
+resource "kubectl_manifest" "webhooks" {
+  for_each = { for key, document in local.manifests : key => document if local.stage[key] == "webhooks" }
+
+  yaml_body         = yamlencode(each.value)
+  server_side_apply = true
+  force_conflicts   = true
+  ignore_fields     = ["webhooks"] # their controllers rewrite them
+
+  depends_on = [kubectl_manifest.settings]
+}
+
+# These wait for their rollout, so that what depends on this module finds the webhooks ready.
+resource "kubectl_manifest" "controllers" {
+  for_each = { for key, document in local.manifests : key => document if local.stage[key] == "controllers" }
+
+  yaml_body         = yamlencode(each.value)
+  server_side_apply = true
+  force_conflicts   = true
+  # Knative starts and configures this one when a timer exists.
+  ignore_fields = each.value.metadata.name == "pingsource-mt-adapter" ? ["spec.replicas", "spec.template.spec.containers.0.env"] : []
+
+  depends_on = [kubectl_manifest.webhooks]
+}

@@ -1,0 +1,25 @@
+variable "manifests" {
+  description = "Where to download the files of releases.json: GitHub, or your mirror with the same paths. Their hashes are checked."
+  type        = string
+  default     = "https://raw.githubusercontent.com"
+  nullable    = false
+}
+
+variable "images" {
+  description = "Where nodes pull the images. Of gcr.io/knative-releases/NAME@DIGEST or quay.io/NAME:TAG, {registry} is the part before {name}, and {version} the part after it."
+  type        = string
+  default     = "{registry}/{name}{version}"
+  nullable    = false
+
+  validation {
+    condition     = strcontains(var.images, "{name}")
+    error_message = "Write it like registry.example.org/mirror/{name}{version}."
+  }
+}
+
+variable "small" {
+  description = "Whether the controllers and the functions' proxies request almost no CPU, to fit a node with 2 cores."
+  type        = bool
+  default     = false
+  nullable    = false
+}

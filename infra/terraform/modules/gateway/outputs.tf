@@ -1,0 +1,4 @@
+output "manifests" {
+  description = "All applied manifests."
+  value       = merge(local.manifests, local.claims)
+}

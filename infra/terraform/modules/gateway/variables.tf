@@ -1,0 +1,53 @@
+variable "namespace" {
+  description = "Existing namespace of the functions."
+  type        = string
+  nullable    = false
+}
+
+variable "image" {
+  description = "Image of Caddy, by digest."
+  type        = string
+
+  validation {
+    condition     = can(regex("@sha256:[0-9a-f]{64}$", var.image))
+    error_message = "An address needs images.gateway, by its digest: infra/images/publish.sh prints it."
+  }
+}
+
+variable "address" {
+  description = <<-EOT
+    `host`: the name that leads to the Service `gateway`. `certificate`: a Secret of the type kubernetes.io/tls; without it, Let's Encrypt
+    issues one, which is kept on a volume of the storage `class`. `service`: type and annotations of the Service.
+  EOT
+  type = object({
+    host        = string
+    certificate = optional(string)
+    service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+    class       = optional(string)
+  })
+  nullable = false
+
+  validation {
+    condition     = can(regex("^[a-z0-9.-]+$", var.address.host))
+    error_message = "Write the host name in lower case, without scheme or port, such as models.example.org."
+  }
+}
+
+variable "functions" {
+  description = "The functions to serve, and the namespaces and ports of Knative's ingress."
+  type        = object({ names = set(string), via = set(string), ports = set(number) })
+  nullable    = false
+}
+
+variable "buckets" {
+  description = "Buckets of the Service `store` to serve; null if the store has its own address."
+  type        = object({ blobs = string, inbox = string })
+  default     = null
+}
+
+variable "chown_volume" {
+  description = "Whether volumes ignore fsGroup, as hostPath does. `address.certificate` is then required."
+  type        = bool
+  default     = false
+  nullable    = false
+}
