@@ -7,8 +7,10 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {name: workflow-controller-configmap, namespace: argo}
 data:
-  executor: "image: quay.io/argoproj/argoexec:latest"
-  workflowRestrictions: "templateReferencing: Strict"
+  executor: |
+    image: quay.io/argoproj/argoexec:latest
+  workflowRestrictions: |
+    templateReferencing: Strict
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
