@@ -18,9 +18,9 @@ locals {
   })]
 
   documents = flatten([for source in local.texts : [
-    for document in [for text in split("\n---\n", source.text) : try(yamldecode(text), null)] : merge(document, {
+    for document in [for text in split("\n---\n", source.text) : yamldecode("${text}\n") if can(regex("(?m)^kind:", text))] : merge(document, {
       metadata = merge({ for namespace in compact([source.namespace]) : "namespace" => namespace if !contains(local.unspaced, document.kind) }, document.metadata)
-    }) if can(document.kind)
+    })
   ]])
   unspaced = ["ClusterRole", "CustomResourceDefinition", "PriorityClass"] # of the kinds in Argo's files
 
