@@ -23,12 +23,12 @@ from polyshare.cli.output import Output, echo, following, style, with_json
 @click.option(
     "--part", type=click.Choice(["main", "source", "report"]), default="main", show_default=True, help="Which files."
 )
-@click.option("--force", is_flag=True, help="Overwrite existing files.")
+@click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset.")
 @with_json
 def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, part: str, force: bool) -> None:
     """Download and verify an asset's files, or only some: files, folders, or patterns such as '*.csv'.
 
-    After an interruption, run the same command to resume.
+    After an interruption, run the same command to resume. A folder with another version of the same name is updated.
     """
     with out.client() as client:
         document = client.document(ref)
@@ -40,12 +40,14 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
         "files": fetched.files,
         "bytes": fetched.bytes,
         "kept": fetched.kept,
+        "removed": fetched.removed,
         "asset": document,
         "revoked_sources": fetched.revoked_sources,
     }
 
     def print_text() -> None:
         kept = f", {fetched.kept} of them already present" if fetched.kept else ""
+        kept += f", {fetched.removed} of another version removed" if fetched.removed else ""
         count = f"{fetched.files} file{'s' * (fetched.files != 1)}"
         echo(f"{style('fetched', fg='green', bold=True)} {count}, {fetched.bytes:,} bytes{kept}: {folder}/")
         print_document(document)

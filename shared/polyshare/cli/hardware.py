@@ -211,7 +211,7 @@ def _onnx(out: Output, model: str, allow_revoked: bool) -> Iterator[Path]:
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
-    with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
+    with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client(cache=True) as client:
         document = _translation_of(client, model)
         fetched = client.fetch(document, Path(folder), progress=out.progress)
         if not allow_revoked:

@@ -69,10 +69,10 @@ class Output:
         self.as_json = as_json
         self.progress = Bars()
 
-    def client(self) -> Client:
+    def client(self, *, cache: bool = False) -> Client:
         from polyshare.client import Client
 
-        return Client()
+        return Client(cache=cache)
 
     def answer(self, value: object, print_text: Callable[[], None]) -> None:
         """Print `value` as JSON with --json; otherwise call `print_text`."""

@@ -85,7 +85,7 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
     """Write a file that proves an asset, or only some of its files, to anyone with a copy of them."""
     import msgspec
 
-    from polyshare.client.files.download import choose
+    from polyshare.client.files.fetch import choose
     from polyshare.domain.listing import write
     from polyshare.domain.manifest import LIST
     from polyshare.errors import Conflict

@@ -19,7 +19,7 @@ from polyshare.transport import tar
 
 LARGEST_FILE = 1024 * 1024  # larger files are objects of their own
 FEWEST = 100  # small files; fewer are objects of their own
-_READ, _GAP = 16 * 1024 * 1024, 64 * 1024  # bytes read at once; unwanted bytes that are cheaper than a request
+_READ, _GAP = 16 * 1024 * 1024, 16 * 1024  # bytes read at once; unwanted bytes that are cheaper than a request
 T = TypeVar("T")
 
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any
 
 import msgspec
 
 from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof
 from polyshare.domain.hashing import Digest
-from polyshare.domain.listing import Contents, Listing
+from polyshare.domain.listing import Contents, Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest
 from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
@@ -21,6 +22,7 @@ from polyshare.verify.signature import FIELD, signing_key, statement, training_r
 
 DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads
+LOCK = "lock"  # in that folder
 
 
 def refuse_duplicate_keys(data: bytes) -> None:
@@ -86,6 +88,25 @@ def check_listing(document: AssetDocument, listing: Listing) -> Contents:
     if contents.root.hex() != content.root:
         raise Mismatch(f"{LIST} does not hash to the content root")
     return contents
+
+
+def listed_files(document: AssetDocument, folder: Path) -> Sequence[Listed]:
+    """The files of an asset: in the document, or in the list beside it."""
+    manifest = manifest_of(files_of(document))
+    if not manifest.is_packed:
+        return list(Listing.of(manifest))
+    with (folder / LIST).open("rb") as file:
+        files = list(Listing.read(file))
+    check_listing(document, Listing(files.__iter__))
+    return files
+
+
+def has_incomplete_files(folder: Path) -> bool:
+    """Whether a download into the folder is unfinished. Another process's lock, which is empty, does not count."""
+    try:
+        return any(path.name != LOCK or path.lstat().st_size for path in (folder / PARTIAL).iterdir())
+    except OSError as error:
+        return not isinstance(error, FileNotFoundError)
 
 
 def only(document: AssetDocument, listing: Listing, wanted: Callable[[str], bool]) -> AssetDocument:

@@ -11,7 +11,6 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.domain import decoding
-from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
@@ -20,10 +19,10 @@ from polyshare.transport.progress import Progress, Silent, with_progress
 from polyshare.verify.document import (
     DOCUMENT,
     PARTIAL,
-    check_listing,
     content_of,
     files_of,
-    manifest_of,
+    has_incomplete_files,
+    listed_files,
     only,
     refuse_duplicate_keys,
     sealed_count,
@@ -85,7 +84,7 @@ def is_asset_file(path: Path) -> bool:
     folder, inner = place
     document = _read(folder / DOCUMENT, None)
     try:
-        return isinstance(document, Check) or any(file.path == inner for file in _listed(document, folder))
+        return isinstance(document, Check) or any(file.path == inner for file in listed_files(document, folder))
     except (PolyshareError, OSError):
         return True
 
@@ -110,7 +109,7 @@ def _documented(
         return not inner or path == inner or path.startswith(inner + "/")
 
     try:
-        expected = _listed(document, file.parent if file else folder)
+        expected = listed_files(document, file.parent if file else folder)
     except (PolyshareError, OSError) as error:
         detail = f"the asset's list of files is invalid: {error}"
         return LocalFiles(document, [Check("files", Outcome.REFUTED, detail)])
@@ -134,7 +133,7 @@ def _documented(
         wrong.append(Check("files", Outcome.REFUTED, "none of the asset's files are here"))
     if wrong:
         return LocalFiles(document, wrong)
-    if not inner and (folder / PARTIAL).exists():
+    if not inner and has_incomplete_files(folder):
         detail = f"{PARTIAL} has other files, of an interrupted download: fetch again, or remove it"
         return LocalFiles(document, [Check("files", Outcome.OPEN, detail)])
     size = sum(file.size for file in present)
@@ -161,7 +160,7 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
         return LocalFiles(None, [document])
     sha256 = _sha256(path, progress)
     try:
-        listed = _listed(document, file.parent)
+        listed = listed_files(document, file.parent)
     except (PolyshareError, OSError) as error:
         return LocalFiles(document, [Check("files", Outcome.REFUTED, f"the asset's list of files is invalid: {error}")])
     known = next((one.path for one in listed if one.sha256 == sha256), None)
@@ -174,24 +173,13 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
     )
 
 
-def _listed(document: AssetDocument, folder: Path) -> Sequence[Listed]:
-    """The files of an asset: in the document, or in the list beside it."""
-    manifest = manifest_of(files_of(document))
-    if not manifest.is_packed:
-        return list(Listing.of(manifest))
-    with (folder / LIST).open("rb") as file:
-        files = list(Listing.read(file))
-    check_listing(document, Listing(files.__iter__))
-    return files
-
-
 def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
     from polyshare.transport.folder import scan
 
     if client is None:
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])
-    found, hidden = scan(path, links=True)  # the cache of the Hugging Face Hub's clients has links to the files
+    found, hidden = scan(path, links=True)
     alone = path.is_file()
     if alone:
         known = _sha256(path, progress)

@@ -22,7 +22,7 @@ from polyshare.ports import Log, Validators
 from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
-    from polyshare.client.files.download import Fetched
+    from polyshare.client.files.fetch import Fetched
     from polyshare.client.files.reader import File
     from polyshare.domain.listing import Listed, Listing
     from polyshare.translation.certificate import Certificate
@@ -52,29 +52,34 @@ class Reading(Queries):
     ) -> Fetched:
         """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
 
+        A folder with another version of the same name is updated: only changed files are downloaded, and that version's
+        other files are removed unless you changed them. Processes that fetch into one folder take turns.
+
         It also fetches a revoked asset: check `document.revoked` and `revoked_sources` of the result.
 
-        Raises Conflict if the asset has no files yet, or the folder has other files at their paths or another asset.
+        Raises Conflict if the asset has no files yet, or the folder has your files at their paths or another asset.
         Raises Invalid if one of `paths` matches nothing, and Unavailable if the disk is too full.
 
         Args:
             folder: The destination.
             paths: Only these files, folders or patterns, such as `*.csv`. The saved document lists no others.
             part: `main`, `source` (the training code) or `report` (the job's logs).
-            force: Overwrite existing files.
+            force: Overwrite your files at the paths of the asset.
         """
-        from polyshare.client.files.download import fetch
+        from polyshare.client.files.fetch import fetch
 
         progress = progress or default_progress()
         document, report = self._check(ref, proven=False)  # `verify` says what is open
-        fetched = fetch(self._endpoint, document, Path(folder), paths, part=part, force=force, progress=progress)
+        fetched = fetch(
+            self._endpoint, document, Path(folder), paths, part=part, force=force, progress=progress, cache=self._cache
+        )
         return replace(fetched, revoked_sources=report.revoked_sources, document=document)
 
     def files(self, ref: str | api.AssetDocument) -> Listing:
         """An iterable of an asset's files, sorted by path. Each has `path`, `size` and `sha256`."""
         from polyshare.client.files.download import open_listing
 
-        return open_listing(self._endpoint, self.checked_document(ref))
+        return open_listing(self._endpoint, self.checked_document(ref), cache=self._cache)
 
     def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
         """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.

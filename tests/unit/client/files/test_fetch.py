@@ -19,7 +19,7 @@ from polyshare import errors
 from polyshare.cli.hardware import _translation_of
 from polyshare.client import Client
 from polyshare.client.endpoint import Endpoint
-from polyshare.client.files.download import fetch
+from polyshare.client.files.fetch import fetch
 from polyshare.client.integrations.export import manifest
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.listing import Listed, Listing
