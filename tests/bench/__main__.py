@@ -20,6 +20,7 @@ BENCHES = (
     "hashing",
     "upload",
     "small_files",
+    "updates",
     "hub",
     "anchor",
     "functions",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.operations.registration.register import confirm, uploading
+from polyshare.operations.uploads.earlier_parts import EarlierParts
 from polyshare.operations.uploads.session import sign
 from polyshare.web.route import Answer, Call
 
@@ -18,7 +19,7 @@ def upload_urls(call: Call) -> Answer:
     with call.ports.catalogue.reading() as connection:
         asset = uploading(connection, call.caller, call.path["id"])
     wanted = [(part.path, part.part, bytes.fromhex(part.sha256)) for part in call.body.parts]
-    return Answer(200, api.UploadUrls(sign(call.ports, asset.id, wanted)))
+    return Answer(200, api.UploadUrls(sign(call.ports, asset.id, wanted, EarlierParts(call.ports, call.caller, asset))))
 
 
 def confirm_upload(call: Call) -> Answer:

@@ -15,6 +15,7 @@ from polyshare.context import Ports
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.domain.manifest import Entry
 from polyshare.errors import Conflict, NotFound
+from polyshare.operations.uploads.earlier_parts import EarlierParts
 from polyshare.ports import Bucket
 
 
@@ -26,10 +27,13 @@ class Wanted:
     size: int
     part: int
     sha256: bytes
+    path: str = ""
 
 
-def sign_parts(ports: Ports, upload: str, wanted: Sequence[Wanted | None]) -> list[SignedUrl | None]:
-    """Signed PUT URLs; None for None and for parts that are already uploaded.
+def sign_parts(
+    ports: Ports, upload: str, wanted: Sequence[Wanted | None], earlier: EarlierParts | None = None
+) -> list[SignedUrl | None]:
+    """Signed PUT URLs; None for None and for parts that are already uploaded, or copied from `earlier`.
 
     Raises Conflict if a part was signed for another digest before.
     """
@@ -49,6 +53,7 @@ def sign_parts(ports: Ports, upload: str, wanted: Sequence[Wanted | None]) -> li
             w is None
             or w.key in completed
             or (w.key in sizes and sizes[w.key].get(w.part) == part_range(w.size, w.part)[1])
+            or (earlier and w.key in started and earlier.copy(w.path, w.key, started[w.key], w.part, w.sha256))
         ):
             signed.append(None)
             continue

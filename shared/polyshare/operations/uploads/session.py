@@ -17,6 +17,7 @@ from polyshare.domain.manifest import Entry, Manifest, is_pack
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations.uploads.blobs import Stored, below, key_of, parts_key, prefix, stored_keys
 from polyshare.operations.uploads.checks import check_early
+from polyshare.operations.uploads.earlier_parts import EarlierParts
 from polyshare.operations.uploads.parts import Wanted, complete_multipart, forget_parts, sign_parts
 from polyshare.ports import Bucket
 
@@ -87,7 +88,9 @@ def sign_first(
     return signed
 
 
-def sign(ports: Ports, upload: str, wanted: Sequence[tuple[str, int, bytes]]) -> list[SignedUrl | None]:
+def sign(
+    ports: Ports, upload: str, wanted: Sequence[tuple[str, int, bytes]], earlier: EarlierParts
+) -> list[SignedUrl | None]:
     """Signed PUT URLs for (path, part, sha256) of an upload; None for parts of large files that are already uploaded.
 
     Raises NotFound, Conflict if the upload is closed, Invalid for a path or part that was not declared.
@@ -105,11 +108,11 @@ def sign(ports: Ports, upload: str, wanted: Sequence[tuple[str, int, bytes]]) ->
             key += f"-{digest.hex()}"
         elif entry.parts[part - 1 : part] != (digest,):
             raise Invalid(f"part {part} of {path[:200]!r} was not declared with this digest")
-        unsigned.append(None if path in row.reused else Wanted(key, entry.size, part, digest))
+        unsigned.append(None if path in row.reused else Wanted(key, entry.size, part, digest, path))
     if any(is_pack(path) for path, _, _ in wanted):
         check_early(ports, row)
     _keep_open(ports, row)
-    return sign_parts(ports, upload, unsigned)
+    return sign_parts(ports, upload, unsigned, earlier)
 
 
 def _keep_open(ports: Ports, upload: sa.Row[Any]) -> None:

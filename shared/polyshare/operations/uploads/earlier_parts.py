@@ -1,0 +1,79 @@
+"""Parts of a large file that need no upload, because the previous version of its asset has them."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from hashlib import sha256
+from threading import Semaphore
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import assets, files
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller
+from polyshare.domain.hashing import SMALLEST_PART, part_range
+from polyshare.errors import NotFound
+from polyshare.operations.rule import NOT_ERASED, readable
+from polyshare.operations.uploads.blobs import parts_key
+from polyshare.ports import Bucket
+
+_LARGEST_PART = 2 * SMALLEST_PART  # a part is in memory while it is copied
+_COPIES = Semaphore(4)  # at a time in a process
+_SECONDS = 20.0  # of copying for one request; the client uploads the other parts
+_RENAMED = 3  # files to compare with one whose path is new
+
+
+class EarlierParts:
+    """Copies parts for one request. The function reads each, so the store checks it like an uploaded one."""
+
+    def __init__(self, ports: Ports, caller: Caller, asset: Asset) -> None:
+        self._ports, self._caller, self._asset = ports, caller, asset
+        self._until = ports.clock.now() + _SECONDS
+        self._places: dict[str, dict[str, tuple[str, int, int]]] = {}  # path → digest → key, start, length
+
+    def copy(self, path: str, key: str, multipart: str, part: int, digest: bytes) -> bool:
+        """Store a part of a file's upload from the previous version. False if that lacks it."""
+        if self._asset.name is None or self._ports.clock.now() > self._until:
+            return False
+        if path not in self._places:
+            self._places[path] = self._find(path)
+        if (place := self._places[path].get(digest.hex())) is None:
+            return False
+        store = self._ports.store()
+        with _COPIES, suppress(NotFound):  # erased meanwhile
+            data = store.get_range(Bucket.BLOBS, *place)
+            if sha256(data).digest() == digest:
+                store.put_part(Bucket.BLOBS, key, multipart, part, data)
+                return True
+        return False
+
+    def _find(self, path: str) -> dict[str, tuple[str, int, int]]:
+        """The parts of the file at this path, or else of the largest files, in the newest version that is readable."""
+        newest = (
+            sa.select(assets.c.id)
+            .where(assets.c.organisation == self._asset.organisation, assets.c.name == self._asset.name)
+            .where(assets.c.version.is_not(None), NOT_ERASED, readable(self._caller, self._ports.clock.now()))
+            .order_by(assets.c.version.desc())
+            .limit(1)
+        )
+        large = (
+            sa.select(files.c.path, files.c.key, files.c.size)
+            .where(files.c.asset == newest.scalar_subquery(), files.c.size > SMALLEST_PART)
+            .where(files.c.part.in_(("content", "source")))
+            .order_by((files.c.path == path).desc(), files.c.size.desc())
+            .limit(_RENAMED)
+        )
+        with self._ports.catalogue.reading() as connection:
+            rows = connection.execute(large).all()
+        found = {}
+        for row in [row for row in rows if row.path == path] or rows:
+            with suppress(NotFound):
+                for number, digest in enumerate(
+                    json.loads(self._ports.store().get(Bucket.BLOBS, parts_key(row.key))), 1
+                ):
+                    start, length = part_range(row.size, number)
+                    if length <= _LARGEST_PART:
+                        found[digest] = row.key, start, length
+        return found
