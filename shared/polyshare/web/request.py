@@ -26,7 +26,8 @@ from polyshare.web.threads import in_thread
 
 LARGEST_BODY = 32 * 1024 * 1024  # bytes: enough for a manifest of 100,000 files
 LARGEST_ANONYMOUS = 1024 * 1024  # bytes, for callers without a token
-_ADDRESS = re.compile(r"(?P<scheme>https?)://(?P<host>[a-z0-9.-]+(:[0-9]+)?)(?P<root>(/[a-zA-Z0-9._~-]+)*)")
+_PREFIX = r"(/[a-zA-Z0-9._~@-]+)*"
+_ADDRESS = re.compile(rf"(?P<scheme>https?)://(?P<host>[a-z0-9.-]+(:[0-9]+)?)(?P<root>{_PREFIX})")
 _JSON = re.compile(r"application/([a-z0-9.+-]+\+)?json")
 
 
@@ -95,18 +96,28 @@ def route_path(request: Request) -> str:
 
 
 def restore_address(request: Request) -> None:
-    """Give a request the scheme, host and prefix that its client used, which a gateway names in Polyshare-Address.
+    """Give a request the address that its client used. A client can change only its own links this way.
 
-    Knative's ingresses route by Host, and drop X-Forwarded-*. A client can change only its own links this way.
+    A proxy names the prefix that it removed in X-Forwarded-Prefix. Knative's ingresses drop that header and route by
+    Host, so a gateway before them names the function's whole URL in Polyshare-Address.
     """
-    if "polyshare-address" not in request.headers:
-        return
-    address = _ADDRESS.fullmatch(request.headers["polyshare-address"])
-    if address is None:
-        raise Invalid("the header Polyshare-Address must be a function's URL, such as https://models.example.org/page")
-    others = [header for header in request.scope["headers"] if header[0] != b"host"]
-    request.scope["headers"][:] = [*others, (b"host", address["host"].encode())]
-    request.scope.update(scheme=address["scheme"], root_path=address["root"])
+    if "polyshare-address" in request.headers:
+        address = _ADDRESS.fullmatch(request.headers["polyshare-address"])
+        if address is None:
+            raise Invalid("Polyshare-Address must be a function's URL, such as https://models.example.org/page")
+        others = [header for header in request.scope["headers"] if header[0] != b"host"]
+        request.scope["headers"][:] = [*others, (b"host", address["host"].encode())]
+        request.scope.update(scheme=address["scheme"], root_path=address["root"])
+    else:
+        request.scope["root_path"] = forwarded_prefix(request.headers) + request.scope.get("root_path", "")
+
+
+def forwarded_prefix(headers: Mapping[str, str]) -> str:
+    """The prefix that a proxy removed from the path, or "". Raises Invalid."""
+    prefix = headers.get("x-forwarded-prefix", "").rstrip("/")
+    if prefix and not re.fullmatch(_PREFIX, prefix):
+        raise Invalid("X-Forwarded-Prefix must be a path, such as /tools/models")
+    return prefix
 
 
 def read_query(request: Request, route: Route, *, form: bool) -> dict[str, str]:

@@ -36,7 +36,7 @@ def create() -> Starlette:
     routes += issuer_routes(Layout(Path(settings.data)))
     routes += notification_routes(settings)
     routes += relay_routes()
-    routes.append(Route("/", lambda request: RedirectResponse("/page/")))
+    routes.append(Route("/", lambda request: RedirectResponse("page/")))
     # Its clients expect it at the root. It is last, so that it hides no other route.
     routes.append(Mount("", app=apps["mlaas"]))
     hosts = Middleware(TrustedHostMiddleware, allowed_hosts=_hosts(settings), www_redirect=False)
