@@ -34,7 +34,7 @@ TOPICS = (Registration, Translation, Queries, Reading, Governance, Credentials, 
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
     "POLYSHARE_TOKEN": "a token to use instead of the profile's",
-    "POLYSHARE_CACHE_BYTES": "the size of the [cache](../use.md#the-cache) of `run` and MLflow; default: 10 GiB",
+    "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of `run` and MLflow; default: 10 GiB",
     "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
     "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",

@@ -43,6 +43,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "status": ("cli.follow:status", "show the progress of a registration, training or translation"),
         "logs": ("cli.trainings:logs", "print the log of a training or translation"),
         "compare": ("cli.trainings:compare", "show models side by side"),
+        "diff": ("cli.diff:diff", "list the files that differ between two assets, or from a folder"),
         "lineage": ("cli.look:lineage", "show the sources and derivatives of an asset"),
         "webhook": ("cli.webhooks:webhook", "get an HTTP request when an asset changes"),
     },

@@ -45,6 +45,21 @@ _VISIBILITY = click.option(
 )
 
 
+def _selecting(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options that select a folder's files. They are named like the client's arguments."""
+    for option in (
+        click.option("--follow-links", is_flag=True, help="Also register the content of links that leave the folder."),
+        click.option(
+            "--include", multiple=True, metavar="PATTERN", help="Register these hidden or excluded files anyway."
+        ),
+        click.option(
+            "--exclude", multiple=True, metavar="PATTERN", help="Leave out these files or folders; repeatable."
+        ),
+    ):
+        command = option(command)
+    return command
+
+
 @click.group()
 def dataset() -> None:
     """Register datasets."""
@@ -57,6 +72,7 @@ def dataset() -> None:
 @_META
 @_VISIBILITY
 @_SIGN
+@_selecting
 @click.option("--split", metavar="0.2|test=GLOB", help="Sort the files into train/ and test/, by fraction or pattern.")
 @with_json
 def add_dataset(
@@ -68,11 +84,12 @@ def add_dataset(
     visibility: Visibility | None,
     sign: Path | None,
     split: str | None,
+    **selection: Any,
 ) -> None:
     """Register a file or a folder as a dataset.
 
     PATH can be a URL: hf://datasets/ORG/NAME, s3://BUCKET/FOLDER, or https://…#sha256=HEX.
-    After an interruption, run the same command to resume. Hidden files are skipped; symbolic links are an error.
+    After an interruption, run the same command to resume. Hidden files are left out, unless they are data.
     """
     values = pairs(metadata, "--meta")
     with out.client() as client:
@@ -85,6 +102,7 @@ def add_dataset(
             split=split,
             sign=sign,
             progress=out.progress,
+            **selection,
         )
     shown = label(registered.organisation, registered.name, registered.version, registered.id)
     out.answer(registered, lambda: _print(registered, f"polyshare model add --dataset {shown} --image uv:sklearn"))
@@ -123,6 +141,7 @@ def model() -> None:
 @_META
 @_VISIBILITY
 @_SIGN
+@_selecting
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
 @click.option("--disk", metavar="4G", help="Limit of the training's files, including the model.")
@@ -157,6 +176,7 @@ def add_model(
     allow_revoked: bool,
     no_translate: bool,
     follow: bool,
+    **selection: Any,
 ) -> int | None:
     """Register a model and train it."""
     seconds = duration(limit)
@@ -185,6 +205,7 @@ def add_model(
             translate=not no_translate,
             sign=sign,
             progress=out.progress,
+            **selection,
         )
         if follow:
             from polyshare.cli.follow import follow_asset
@@ -207,6 +228,7 @@ def add_model(
 @_META
 @_VISIBILITY
 @_SIGN
+@_selecting
 @with_json
 def import_model(
     out: Output,
@@ -218,6 +240,7 @@ def import_model(
     metadata: tuple[str, ...],
     visibility: Visibility | None,
     sign: Path | None,
+    **selection: Any,
 ) -> None:
     """Register a model that was trained elsewhere. It is always labelled as imported.
 
@@ -232,6 +255,7 @@ def import_model(
         "visibility": visibility,
         "sign": sign,
         "progress": out.progress,
+        **selection,
     }
     with out.client() as client:
         if str(path).startswith("mlflow://"):

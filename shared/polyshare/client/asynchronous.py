@@ -86,6 +86,7 @@ class AsyncClient:
     by_content = _awaitable(Client.by_content)
     fetch = _awaitable(Client.fetch)
     files = _awaitable(Client.files)
+    diff = _awaitable(Client.diff)
     checked_document = _awaitable(Client.checked_document)
     prove = _awaitable(Client.prove)
     trust_root = _awaitable(Client.trust_root)

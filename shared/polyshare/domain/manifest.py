@@ -41,6 +41,11 @@ def is_pack(path: str) -> bool:
     return _PACK.fullmatch(path) is not None
 
 
+def is_own(name: str) -> bool:
+    """Whether a name at the top of a folder is reserved for polyshare's own files."""
+    return _OWN.fullmatch(name) is not None
+
+
 def check_path(path: str) -> str:
     """Return a path unchanged if it is safe and valid on all systems; raises Invalid with the reason."""
     folder, _, name = path.rpartition("/")
@@ -55,7 +60,10 @@ def check_path(path: str) -> str:
 @lru_cache(1024)
 def _check_folder(path: str) -> bool:
     """Whether files with plain names can be in this folder. Most files have the folder of the one before."""
-    _check_path(path + "/x")
+    try:
+        _check_path(path + "/x")
+    except Invalid:
+        return False  # the error must name a real file
     return True
 
 

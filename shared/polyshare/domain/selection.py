@@ -6,9 +6,12 @@ Hidden files are often secrets or clutter, so they are left out, except those th
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
+
+from polyshare.errors import Invalid
 
 # Zarr 2 and NCZarr; Hudi; checkpoints of torch.distributed, Ray and TensorFlow.
 HIDDEN_DATA = re.compile(
@@ -33,21 +36,46 @@ class Selection:
 
     include: Sequence[str] = ()
     exclude: Sequence[str] = ()
+    known: frozenset[str] = frozenset()  # hidden files of the previous version, and their folders
+
+    def __post_init__(self) -> None:
+        for name in ("include", "exclude"):
+            given = getattr(self, name)
+            patterns = (unicodedata.normalize("NFC", one) for one in ([given] if isinstance(given, str) else given))
+            object.__setattr__(self, name, tuple(patterns))
 
     def takes(self, path: str) -> bool:
         """Whether a file is registered."""
-        if is_hidden(path):
+        if is_hidden(path) and path not in self.known:
             return any(_matches(path, one) and _reveals(path, one) for one in self.include)
         return not self.excludes(path) or any(_matches(path, one) for one in self.include)
 
     def enters(self, folder: str) -> bool:
         """Whether a folder can have files to register."""
-        if is_hidden(folder):
+        if is_hidden(folder) and folder not in self.known:
             return any(_reveals(folder, one) for one in self.include)
         return bool(self.include) or not self.excludes(folder)
 
     def excludes(self, path: str) -> bool:
-        return any(_matches(path, one) for one in self.exclude)
+        return bool(self.exclude) and any(_matches(path, one) for one in self.exclude)
+
+    def notes(self, taken: Sequence[str], left_out: Sequence[str]) -> list[str]:
+        """What a user must know of the result. Raises Invalid if `include` was meant to leave out the other files."""
+        notes = []
+        for pattern in self.include:
+            matched = [path for path in taken if _matches(path, pattern)]
+            if not matched:
+                notes.append(f"--include {pattern!r} matches no file")
+            elif not self.exclude and len(matched) < len(taken) and not any("/." in f"/{path}" for path in matched):
+                raise Invalid(f"--include {pattern!r} adds nothing: to register only these files, add --exclude '*'")
+        for pattern in self.exclude if not self.include else ():
+            if not any(_matches(path, pattern) for path in left_out):
+                notes.append(f"--exclude {pattern!r} matches no file")
+        if excluded := [path for path in left_out if self.excludes(path)]:
+            notes.append(f"left out by --exclude: {few(excluded)}")
+        if hidden := [path for path in left_out if not self.excludes(path)]:
+            notes.append(f"left out as hidden (--include keeps them): {few(hidden)}")
+        return notes
 
 
 def few(paths: Sequence[str]) -> str:
@@ -60,7 +88,7 @@ def _hidden_names(path: str) -> list[str]:
     for name in path.split("/"):
         if name == ".hoodie":  # Hudi's folder has hidden folders of its own
             break
-        if name.startswith(".") and not HIDDEN_DATA.fullmatch(name):
+        if name.startswith(".") and name not in (".", "..") and not HIDDEN_DATA.fullmatch(name):
             hidden.append(name)
     return hidden
 

@@ -1,15 +1,11 @@
-"""Find and hash the files of an asset on disk.
-
-Symbolic links and special files are errors, because their content is not in the folder. Hidden files and folders (names
-that begin with a dot) are skipped with a note to the user.
-"""
+"""The files of an asset on disk, with their digests."""
 
 from __future__ import annotations
 
 import math
 import os
-import stat
 import tempfile
+import unicodedata
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
@@ -22,10 +18,12 @@ from polyshare.domain import listing
 from polyshare.domain.hashing import Hashed
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
+from polyshare.domain.selection import Selection
 from polyshare.errors import Invalid, Mismatch
 from polyshare.transport import packs, tar
 from polyshare.transport.hashing import hash_file, hash_files, read_small, sha256_files
 from polyshare.transport.progress import Progress, with_progress
+from polyshare.transport.scan import scan
 
 _READING = Lock()  # packs: more threads would mostly wait for each other
 
@@ -77,50 +75,30 @@ def check_unchanged(sources: Iterable[Source], progress: Progress) -> None:
             raise file._changed
 
 
-def scan(path: Path, *, links: bool = False) -> tuple[list[tuple[str, str]], list[str]]:
-    """Find files as (path in the asset, file), and the hidden files and folders that were skipped.
-
-    Raises Invalid for special files, invalid names, if there are no files, and for links in a folder unless `links` to
-    files are followed.
-    """
-    try:
-        mode = path.stat().st_mode
-    except OSError as error:
-        raise Invalid(f"{path} can't be read: {error.strerror}") from error
-    if stat.S_ISREG(mode):
-        return [(check_path(path.name), str(path))], []
-    if not stat.S_ISDIR(mode):
-        raise Invalid(f"{path} is neither a file nor a folder")
-    found: list[tuple[str, str]] = []
-    hidden: list[str] = []
-    _walk(path, "", found, hidden, links)
-    if not found:
-        raise Invalid(f"{path} has no files to register" + (", only hidden ones" if hidden else ""))
-    return sorted(found), sorted(hidden)
-
-
-def hash_sources(path: Path, progress: Progress) -> list[Source]:
-    """Find and hash files on all cores. Raises Invalid, or Mismatch if a file changes during hashing."""
-    found, hidden = scan(path)
-    if hidden:
-        shown = ", ".join(hidden[:3]) + (", …" if len(hidden) > 3 else "")
-        progress.note(f"skipped {len(hidden)} hidden {'file' if len(hidden) == 1 else 'files or folders'}: {shown}")
+def hash_sources(
+    path: Path, progress: Progress, selection: Selection | None = None, *, links: bool = False
+) -> list[Source]:
+    """Find files as `scan` does, and hash them on all cores. Raises Invalid, or Mismatch if one changes meanwhile."""
+    found, left_out = scan(path, selection, links=links)
+    for note in (selection or Selection()).notes([name for name, _ in found], left_out):
+        progress.note(note)
     files = [file for _, file in found]
     hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
     return [Source(name, file, digest) for (name, file), digest in zip(found, hashed, strict=True)]
 
 
-def empty_folders(path: Path) -> list[Source]:
-    """An empty file for each folder that has only hidden files or none: training code may expect to write there."""
+def empty_folders(path: Path, selection: Selection) -> list[Source]:
+    """An empty file for each folder without a selected file: training code may expect to write there."""
     folder = tempfile.TemporaryDirectory(prefix="polyshare-")
     marker = Path(folder.name, ".polyshare-folder")
     marker.touch()
     found = []
     for base, folders, files in os.walk(path):
-        folders[:] = [name for name in folders if not name.startswith(".")]
-        if not folders and all(name.startswith(".") for name in files):
+        above = unicodedata.normalize("NFC", Path(base).relative_to(path).as_posix() + "/").removeprefix("./")
+        folders[:] = [one for one in folders if selection.enters(above + one) and not selection.excludes(above + one)]
+        if not folders and not any(selection.takes(above + name) for name in files):
             with suppress(Invalid):
-                name = check_path(Path(base, marker.name).relative_to(path).as_posix())
+                name = check_path(above + marker.name)
                 found.append(Source(name, str(marker), hash_file(marker), folder=folder))
     if not found:
         folder.cleanup()
@@ -186,22 +164,3 @@ def split(sources: Sequence[Source], rule: str) -> list[Source]:
             " out a tenth of its rows for validation. For a test score, put files in the folders train/ and test/"
         )
     return [msgspec.structs.replace(s, path=("test/" if s.path in test else "train/") + s.path) for s in sources]
-
-
-def _walk(folder: Path | str, prefix: str, found: list[tuple[str, str]], hidden: list[str], links: bool) -> None:
-    try:
-        entries = list(os.scandir(folder))
-    except OSError as error:
-        raise Invalid(f"{folder} can't be read: {error.strerror}") from error
-    for entry in entries:
-        name = prefix + entry.name
-        if entry.name.startswith("."):
-            hidden.append(name)
-        elif entry.is_symlink() and not (links and entry.is_file()):
-            raise Invalid(f"{entry.path} is a symbolic link: replace it with the file, or remove it")
-        elif entry.is_dir(follow_symlinks=False):
-            _walk(entry.path, name + "/", found, hidden, links)
-        elif entry.is_file(follow_symlinks=links):
-            found.append((check_path(name), entry.path))
-        else:
-            raise Invalid(f"{entry.path} is not a regular file: remove it")

@@ -175,7 +175,7 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
 
 def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
-    from polyshare.transport.folder import scan
+    from polyshare.transport.scan import scan
 
     if client is None:
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])

@@ -52,12 +52,14 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
         return self._client.open(asset.document, asset.files[inner])
 
     def _asset(self, reference: str) -> _Files:
-        """The asset's files, checked against the ledger."""
-        if reference not in self._assets:
-            document = self._client.checked_document(reference)
+        """The asset's files, checked against the ledger. Versions, aliases and revocations are looked up each time."""
+        status = self._client.status(reference)
+        known = self._assets.get(reference)
+        if known is None or known.document.id != status.id or status.revoked or status.erased or not known.files:
+            document = self._client.checked_document(status.id)
             document.refuse_revoked(reference)
-            self._assets[reference] = _Files(document, self._client.files(document))
-        return self._assets[reference]
+            known = self._assets[reference] = _Files(document, self._client.files(document))
+        return known
 
 
 class _Files:

@@ -1,21 +1,28 @@
-"""Progress bars for notebooks."""
+"""The progress of Python programs: bars in notebooks, and otherwise only notes."""
 
 from __future__ import annotations
 
+import logging
 import sys
 import threading
 import time
 from typing import Any
 
+from polyshare.errors import printable
 from polyshare.transport.progress import Progress, Silent
 
 _MIN_BYTES = 10_000_000  # less takes too short to show
 
 
 def default_progress() -> Progress:
-    """Bars in a notebook, otherwise nothing."""
+    """Bars in a notebook, otherwise notes as warnings of the logger `polyshare`."""
     shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
-    return Bars() if hasattr(shell, "kernel") else Silent()
+    return Bars() if hasattr(shell, "kernel") else Logged()
+
+
+class Logged(Silent):
+    def note(self, text: str) -> None:
+        logging.getLogger("polyshare").warning("%s", printable(text))
 
 
 class Bars:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import re
 import tempfile
+import unicodedata
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from os import PathLike
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
 from polyshare.client.integrations import hub
-from polyshare.domain.manifest import check_path
+from polyshare.domain.manifest import check_path, is_own
+from polyshare.domain.selection import Selection
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.transport.hashing import sha256_files
 from polyshare.transport.progress import Progress
@@ -20,7 +22,7 @@ from polyshare.transport.progress import Progress
 
 @contextmanager
 def local(
-    source: str | PathLike[str], progress: Progress, *, all_formats: bool = True
+    source: str | PathLike[str], progress: Progress, selection: Selection | None = None, *, all_formats: bool = True
 ) -> Iterator[tuple[Path, dict[str, Any]]]:
     """The local path of a source, and its origin as metadata.
 
@@ -39,7 +41,7 @@ def local(
 
             yield mlflow_import.download(source, Path(folder))
             return
-        found, fields = _download(url, Path(folder), progress, all_formats)
+        found, fields = _download(url, Path(folder), progress, selection or Selection(), all_formats)
         if sha256 and (not found.is_file() or next(sha256_files([found])).hex() != sha256.lower()):
             raise Mismatch(f"{url} is not a file with SHA-256 {sha256}")
         yield found, {"origin": _public(source), **fields}
@@ -61,7 +63,7 @@ def _get(url: str, folder: Path, progress: Progress) -> Path:
             raise Invalid(f"{url} leads to {request.url.host} without HTTPS: download it yourself")
 
     name = unquote(urlsplit(url).path).rpartition("/")[2]
-    target = folder / check_path(name if name and not name.startswith(".") else "file")
+    target = folder / check_path(unicodedata.normalize("NFC", name) if name and not name.startswith(".") else "file")
     hooks = {"request": [check]}
     try:
         with (
@@ -82,7 +84,9 @@ def _get(url: str, folder: Path, progress: Progress) -> Path:
     return target
 
 
-def _download(url: str, folder: Path, progress: Progress, all_formats: bool) -> tuple[Path, dict[str, Any]]:
+def _download(
+    url: str, folder: Path, progress: Progress, selection: Selection, all_formats: bool
+) -> tuple[Path, dict[str, Any]]:
     if url.startswith(("https://", "http://")):
         return _get(url, folder, progress), {}
     from fsspec.core import url_to_fs
@@ -91,7 +95,7 @@ def _download(url: str, folder: Path, progress: Progress, all_formats: bool) -> 
         is_hub = hub.is_repository(url)
         pinned, fields = hub.pinned(url) if is_hub else (url, {})
         files, root = url_to_fs(pinned)
-        return _copy(files, root, folder, progress, all_formats or not is_hub), fields
+        return _copy(files, root, folder, progress, selection, all_formats or not is_hub), fields
     except PolyshareError:
         raise
     except FileNotFoundError as error:
@@ -105,8 +109,8 @@ def _download(url: str, folder: Path, progress: Progress, all_formats: bool) -> 
         raise Unavailable(f"{url}: {error}") from error
 
 
-def _copy(files: Any, root: str, folder: Path, progress: Progress, all_formats: bool) -> Path:
-    """Download a file, or all files of a folder. Hidden files are skipped."""
+def _copy(files: Any, root: str, folder: Path, progress: Progress, selection: Selection, all_formats: bool) -> Path:
+    """Download a file, or the files of a folder. Those that are not selected stay empty, for `scan` to report."""
     found = files.find(root, detail=True)
     if not found:
         raise FileNotFoundError(root)
@@ -117,10 +121,15 @@ def _copy(files: Any, root: str, folder: Path, progress: Progress, all_formats: 
     progress.begin("downloading", sum(about["size"] or 0 for about in found.values()))
     for path, about in found.items():
         name = path.rpartition("/")[2] if path == root else path.removeprefix(root).lstrip("/")
-        if not name.startswith("."):
+        name = unicodedata.normalize("NFC", name)
+        if path == root or (selection.takes(name) and not is_own(name.partition("/")[0])):
             target = folder / check_path(name)
             target.parent.mkdir(parents=True, exist_ok=True)
             files.get_file(path, str(target))
+        else:
+            with suppress(Invalid):
+                (folder / check_path(name)).parent.mkdir(parents=True, exist_ok=True)
+                (folder / name).touch()
         progress.advance(about["size"] or 0)
     progress.end()
     return target if list(found) == [root] else folder

@@ -16,6 +16,7 @@ from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.queries import Queries
 from polyshare.client.profile import Profile
 from polyshare.domain.assets import Kind
+from polyshare.domain.changes import Changes
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.ports import Log, Validators
@@ -37,7 +38,7 @@ class Reading(Queries):
 
     Args:
         progress: An object with `begin(what, total)`, `advance(count)`, `end()` and `note(text)`; counts are bytes.
-            Default: a progress bar in notebooks.
+            Default: a progress bar in notebooks; elsewhere, notes are warnings of the logger `polyshare`.
     """
 
     def fetch(
@@ -80,6 +81,36 @@ class Reading(Queries):
         from polyshare.client.files.download import open_listing
 
         return open_listing(self._endpoint, self.checked_document(ref), cache=self._cache)
+
+    def diff(self, old: str, new: str | PathLike[str], *, progress: Progress | None = None) -> Changes:
+        """The paths that were `added`, `removed` and `changed` from an asset to another one, or to a folder.
+
+        Raises Conflict if an asset has no files.
+
+        Args:
+            new: A reference as text, or a folder as a `Path`. Its files are those that registering it would take.
+        """
+        from polyshare.client.files.next_version import Edited
+        from polyshare.domain.selection import Selection
+        from polyshare.transport.folder import hash_sources
+
+        def digests(ref: str) -> dict[str, str]:
+            if found := {file.path: file.sha256 for file in self._with_listing(ref)[1]}:
+                return found
+            raise Conflict(f"{ref} has no files: see polyshare status {ref}")
+
+        before = digests(old)
+        if isinstance(new, str):
+            return Changes.between(before, digests(new))
+        selection = Edited.read(Path(new)).selection(Selection())
+        sources = hash_sources(Path(new), progress or default_progress(), selection, links=True)
+        return Changes.between(before, {source.path: source.hashed.digest.sha256.hex() for source in sources})
+
+    def _with_listing(self, ref: str) -> tuple[api.AssetDocument, Listing]:
+        from polyshare.client.files.download import open_listing
+
+        document = self.checked_document(ref, proven=False)
+        return document, open_listing(self._endpoint, document)
 
     def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
         """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.

@@ -11,12 +11,14 @@ from polyshare import api
 from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.reading import Reading
 from polyshare.domain.assets import Visibility
+from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.jobs.channels import PACKAGES
 from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
+    from polyshare.client.files.next_version import Edited
     from polyshare.transport.folder import Source
 
 
@@ -25,10 +27,14 @@ class Registration(Reading):
 
     Args:
         path: A file, a folder, or a URL that fsspec reads, such as `hf://org/name` or `https://…#sha256=HEX`.
-        name: `name` or `org/name`. An existing name gets a new version. Default for `hf://`: the repository's name.
+        name: `name` or `org/name`. An existing name gets a new version. Default: for `hf://`, the repository's name;
+            for a fetched folder of your organisation, its asset's name.
         metadata: Fields with texts, numbers, booleans or None.
         visibility: `private`, `organisation` or `public`. Default: `private` if the previous version or `like` is
             private, else `organisation`.
+        include: Patterns of hidden or excluded files to register anyway.
+        exclude: Patterns of files and folders to leave out. Hidden files are left out too, unless they are data.
+        follow_links: Also register the content of symbolic links that leave the folder.
         sign: The file of an Ed25519 SSH key. Its signature shows that the registry changed nothing.
         seconds: The job's time limit. The default limits depend on the inputs and the machine.
         memory: The job's memory limit, in bytes.
@@ -45,6 +51,9 @@ class Registration(Reading):
         metadata: Mapping[str, Any] | None = None,
         visibility: Visibility | None = None,
         split: str | None = None,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
@@ -53,16 +62,18 @@ class Registration(Reading):
         Args:
             split: Moves files to `test/`, and the others to `train/`: a fraction such as `"0.2"`, or `"test=GLOB"`.
         """
+        from polyshare.client.files.next_version import Edited
         from polyshare.client.integrations import origin
         from polyshare.transport import folder
 
-        progress = progress or default_progress()
-        with origin.local(path, progress) as (found, fields):
-            sources = folder.hash_sources(found, progress)
+        progress, selection = progress or default_progress(), Selection(include, exclude)
+        with origin.local(path, progress, selection) as (found, fields):
+            edited = Edited.read(found)
+            sources = folder.hash_sources(found, progress, edited.selection(selection), links=follow_links)
             fields = _with_card(_merged(fields, metadata or {}), sources, progress)
             if split is not None:
                 sources = folder.split(sources, split)
-            owner, short = self._owner(name or self._default_name(path, organisation, progress), organisation)
+            owner, short = self._named("dataset", path, edited, name, organisation, progress)
             fields = _signed("dataset", owner, short, fields, lambda: _root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterDataset(
@@ -72,7 +83,10 @@ class Registration(Reading):
                 visibility=visibility,
                 files=_files(sources),
             )
-            return self._register("register_dataset", "/", request, sources, progress)
+            registered = self._register("register_dataset", "/", request, sources, progress)
+            if split is None:
+                edited.advance(registered, self._with_listing, progress)
+            return registered
 
     def import_model(
         self,
@@ -84,6 +98,9 @@ class Registration(Reading):
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
         visibility: Visibility | None = None,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
@@ -95,15 +112,17 @@ class Registration(Reading):
             trained_on: References to its datasets. Only you vouch for them.
             all_formats: With `hf://`: download the weights in all formats. Default: in one, preferably safetensors.
         """
+        from polyshare.client.files.next_version import Edited
         from polyshare.client.integrations import origin
         from polyshare.translation.translators import framework_of
         from polyshare.transport import folder
 
-        progress = progress or default_progress()
-        with origin.local(path, progress, all_formats=all_formats) as (found, fields):
-            sources = folder.hash_sources(found, progress)
-            owner, short = self._owner(name or self._default_name(path, organisation, progress), organisation)
-            if framework := framework_of(found):
+        progress, selection = progress or default_progress(), Selection(include, exclude)
+        with origin.local(path, progress, selection, all_formats=all_formats) as (found, fields):
+            edited = Edited.read(found)
+            sources = folder.hash_sources(found, progress, edited.selection(selection), links=follow_links)
+            owner, short = self._named("imported_model", path, edited, name, organisation, progress)
+            if not exclude and (framework := framework_of(found)):  # otherwise the registry detects it
                 fields["framework"] = framework
             fields = _with_card(_merged(fields, metadata or {}), sources, progress)
             fields = _signed("imported_model", owner, short, fields, lambda: _root(sources), sign)
@@ -116,7 +135,9 @@ class Registration(Reading):
                 files=_files(sources),
                 trained_on=list(trained_on),
             )
-            return self._register("register_model", "/imported", request, sources, progress)
+            registered = self._register("register_model", "/imported", request, sources, progress)
+            edited.advance(registered, self._with_listing, progress)
+            return registered
 
     def add_model(
         self,
@@ -141,6 +162,9 @@ class Registration(Reading):
         gpu_type: str | None = None,
         allow_revoked: bool = False,
         translate: bool = True,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
@@ -173,8 +197,11 @@ class Registration(Reading):
         listed = training.find(requirements, source, inputs or {}, progress)
         sources: list[Source] = []
         if source is not None:
-            sources = training.without_passwords(folder.hash_sources(Path(source), progress), listed, progress)
-            sources += folder.empty_folders(Path(source))
+            selection = Selection(include, exclude)
+            sources = folder.hash_sources(Path(source), progress, selection, links=follow_links)
+            sources = training.without_passwords(sources, listed, progress) + folder.empty_folders(
+                Path(source), selection
+            )
         given: dict[str, Any] = {
             "image": image,
             "program": program,
@@ -241,13 +268,30 @@ class Registration(Reading):
 
         return register(self._endpoint, function, path, request, sources, progress)
 
-    def _default_name(self, path: str | PathLike[str], organisation: str | None, progress: Progress) -> str | None:
+    def _named(
+        self,
+        kind: str,
+        path: str | PathLike[str],
+        edited: Edited,
+        name: str | None,
+        organisation: str | None,
+        progress: Progress,
+    ) -> tuple[str | None, str | None]:
+        """The organisation and the name of a registration."""
         from polyshare.client.integrations import hub
 
-        def versions(name: str) -> list[api.Listed]:
-            return self.list(organisation=organisation or self.profile.organisation, name=name, show=["origin"]).assets
+        own = organisation or self.profile.organisation
 
-        return hub.default_name(str(path), versions, progress) if hub.is_repository(path) else None
+        def versions(name: str) -> list[api.Listed]:
+            return self.list(organisation=own, name=name, show=["origin"]).assets
+
+        if not name:
+            name = (
+                hub.default_name(str(path), versions, progress) if hub.is_repository(path) else edited.name(kind, own)
+            )
+        owner, short = self._owner(name, organisation)
+        edited.check_complete(owner, short)
+        return owner, short
 
     def _owner(self, name: str | None, organisation: str | None) -> tuple[str | None, str | None]:
         """Split `org/name`; the default organisation is that of the profile."""

@@ -181,7 +181,7 @@ def test_files_that_were_fetched_before_stay_proven(registry: Any, client: Clien
 
 def test_folder_of_another_asset_is_refused(registry: Any, client: Client, tmp_path: Path) -> None:
     run(client, document(registry, {"a": b"a"}), tmp_path / "out")
-    other = document(registry, {"b": b"b"}, id="7fa459ea-ee8a-4ca4-894e-db77e160355e")
+    other = document(registry, {"b": b"b"}, id="7fa459ea-ee8a-4ca4-894e-db77e160355e", name="other")
     with pytest.raises(errors.Conflict, match="contains asset"):
         run(client, other, tmp_path / "out")
 

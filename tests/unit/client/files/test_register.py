@@ -13,8 +13,9 @@ from polyshare import errors
 from polyshare.client import Client
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.transport.connections import Aborted
-from polyshare.transport.folder import check_unchanged, hash_sources, scan, split
+from polyshare.transport.folder import check_unchanged, hash_sources, split
 from polyshare.transport.progress import Silent
+from polyshare.transport.scan import scan
 
 
 class Recorder(Silent):
@@ -48,7 +49,7 @@ def test_all_files_are_uploaded_and_hidden_files_are_reported(store: Any, client
     there = {key.removeprefix(f"/{registered.id}/"): data for key, data in store.objects.items()}
     assert sorted(there) == ["large.bin.1", "large.bin.2", "test/c.csv.1", "train/a.csv.1", "train/b.csv.1"]
     assert there["large.bin.1"] + there["large.bin.2"] == (folder / "large.bin").read_bytes()
-    assert recorder.notes == ["skipped 1 hidden file: .git"]
+    assert recorder.notes == ["left out as hidden (--include keeps them): .git"]
     assert recorder.moved == SMALLEST_PART + 13
 
 
@@ -207,7 +208,7 @@ def test_links_pipes_and_empty_folders_are_refused(tmp_path: Path) -> None:
     with pytest.raises(errors.Invalid, match="no files"):
         scan(tmp_path)
     (tmp_path / "a").write_text("a")
-    (tmp_path / "b").symlink_to("a")
+    (tmp_path / "b").symlink_to(__file__)
     with pytest.raises(errors.Invalid, match="symbolic link"):
         scan(tmp_path)
     (tmp_path / "b").unlink()

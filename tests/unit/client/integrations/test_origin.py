@@ -12,12 +12,14 @@ import pytest
 from polyshare import errors
 from polyshare.client.integrations.origin import local
 from polyshare.transport.progress import Silent
+from polyshare.transport.scan import scan
 
 
 def test_a_folder_is_downloaded_for_the_registration() -> None:
     fsspec.filesystem("memory").pipe({"/origin/a/x": b"1", "/origin/.hidden": b"2", "/origin/y": b"3"})
     with local("memory://origin", Silent()) as (folder, fields):
-        assert {path.name: path.read_bytes() for path in folder.rglob("*") if path.is_file()} == {"x": b"1", "y": b"3"}
+        assert [(folder / path).read_bytes() for path in ("a/x", "y", ".hidden")] == [b"1", b"3", b""]
+        assert scan(folder)[1] == [".hidden"]
         assert fields == {"origin": "memory://origin"}
     assert not folder.exists()
 

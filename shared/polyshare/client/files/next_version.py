@@ -1,0 +1,76 @@
+"""A fetched folder that is registered again, as the next version of its asset."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from polyshare.api import AssetDocument, Registered
+from polyshare.client.files import working_copy
+from polyshare.client.files.lock import locked
+from polyshare.domain.listing import Listing
+from polyshare.domain.selection import Selection, is_hidden
+from polyshare.errors import Conflict, PolyshareError
+from polyshare.transport.progress import Progress
+from polyshare.verify.document import DOCUMENT, content_of, has_incomplete_files
+
+
+@dataclass(frozen=True, slots=True)
+class Edited:
+    """A folder to register, and the document of the version that was fetched into it, if any."""
+
+    folder: Path
+    document: AssetDocument | None
+
+    @classmethod
+    def read(cls, folder: Path) -> Edited:
+        """Raises Conflict if a download into the folder is unfinished."""
+        if folder.is_dir() and has_incomplete_files(folder):
+            raise Conflict(f"a download into {folder} is unfinished: fetch again, or remove its .polyshare-partial")
+        return cls(folder, working_copy.read(folder))
+
+    def selection(self, selection: Selection) -> Selection:
+        """The selection, with the hidden files of the fetched version."""
+        listed = working_copy.files(self.folder, self.document) if self.document else ()
+        names = [file.path.split("/") for file in listed if is_hidden(file.path)]
+        known = frozenset("/".join(parts[:end]) for parts in names for end in range(1, len(parts) + 1))
+        return replace(selection, known=known)
+
+    def name(self, kind: str, organisation: str | None) -> str | None:
+        """The default name of the registration."""
+        if self.document is None or (self.document.kind, self.document.organisation) != (kind, organisation):
+            return None
+        return self.document.name
+
+    def check_complete(self, organisation: str | None, name: str | None) -> None:
+        """Raises Conflict if the next version would lack files only because they were never fetched."""
+        content = content_of(self.document) if self.document and self._is_named(organisation, name) else None
+        if content is not None and len(content.files) < (content.total or 0):
+            raise Conflict(
+                f"{self.folder} has only {len(content.files)} of the {content.total} files of {name}: "
+                f"fetch the others, or remove its {DOCUMENT} to register only these"
+            )
+
+    def advance(
+        self, registered: Registered, read: Callable[[str], tuple[AssetDocument, Listing]], progress: Progress
+    ) -> None:
+        """Make the folder a copy of the new version, so that it verifies and can be updated."""
+        if self.document is None or not self._is_named(registered.organisation, registered.name):
+            return
+        if (registered.version or 0) > (fetched := self.document.version or 0) + 1:
+            progress.note(f"{self.folder} was fetched as version {fetched}, so it lacks the changes of later versions")
+        try:
+            document, listing = read(registered.id)
+            with locked(self.folder, progress) as partial:
+                working_copy.save(self.folder, document, listing, partial)
+        except (PolyshareError, OSError) as error:
+            progress.note(
+                f"{self.folder / DOCUMENT} still describes version {fetched}; fetch again to renew it: {error}"
+            )
+
+    def _is_named(self, organisation: str | None, name: str | None) -> bool:
+        known = self.document
+        return (
+            known is not None and name is not None and name == known.name and organisation in (None, known.organisation)
+        )
