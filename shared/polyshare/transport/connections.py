@@ -28,7 +28,9 @@ class Aborted(PolyshareError):
 
 
 class Connections:
-    """A thread-safe pool. It follows HTTP_PROXY, HTTPS_PROXY and NO_PROXY, except for this machine.
+    """A thread-safe pool. It follows HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
+
+    Requests to this machine use only a proxy on this machine, and only if NO_PROXY is set and empty.
 
     It uses httpx's transports, because httpx.Client logs signed URLs.
     """
@@ -120,9 +122,13 @@ def body_of(response: httpx.Response, limit: int = _LARGEST_REPLY) -> bytes:
 
 def _proxy(url: httpx.URL) -> httpx.URL | None:
     proxy = urllib.request.getproxies().get(url.scheme)
-    if not proxy or LOCAL.fullmatch(url.host) or urllib.request.proxy_bypass(url.netloc.decode()):
+    is_local = LOCAL.fullmatch(url.host)
+    no_exceptions = {value for name, value in os.environ.items() if name.upper() == "NO_PROXY"} == {""}
+    if not proxy or (is_local and not no_exceptions) or urllib.request.proxy_bypass(url.netloc.decode()):
         return None
     with suppress(httpx.InvalidURL):
         if (found := httpx.URL(proxy if "://" in proxy else f"http://{proxy}")).scheme in ("http", "https"):
-            return found
+            return None if is_local and not LOCAL.fullmatch(found.host) else found
+    if is_local:
+        return None
     raise Invalid(f"{url.scheme.upper()}_PROXY is not an http or https URL: correct it, or add {url.host} to NO_PROXY")

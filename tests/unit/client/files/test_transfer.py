@@ -175,10 +175,19 @@ def test_malformed_urls_are_refused(connections: Connections, url: str) -> None:
 
 def test_http_proxy_is_used_except_for_this_machine(store, connections, file, monkeypatch):
     monkeypatch.setenv("http_proxy", store.url)
-    monkeypatch.setenv("no_proxy", "")
+    monkeypatch.setenv("no_proxy", "other.example")
     for url in ("http://store.invalid/far", store.url + "/near"):
         put_part(connections, url, checksum(DATA), file, len(DATA), 1)
     assert store.objects.keys() == {"http://store.invalid/far", "/near"}
+
+
+@pytest.mark.parametrize("is_local", [True, False])
+def test_only_a_local_proxy_gets_local_requests(store, connections, file, monkeypatch, is_local):
+    monkeypatch.setenv("http_proxy", store.url if is_local else "http://proxy.invalid")
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.setenv(name, "")
+    put_part(connections, store.url + "/near", checksum(DATA), file, len(DATA), 1)
+    assert store.objects.keys() == {store.url + "/near" if is_local else "/near"}
 
 
 def test_password_of_a_proxy_is_sent(monkeypatch: pytest.MonkeyPatch) -> None:
