@@ -77,7 +77,7 @@ def train() -> None:
 
     metrics = data.all_scores(predict, encoded, classifies=classifies)
     if patience and encoded.validation is None:
-        metrics |= data.scores(predict(rows.x[held_out]), rows.y[held_out], classifies=classifies, prefix="validation_")
+        metrics |= data.evaluate(predict(rows.x[held_out]), rows.y[held_out], encoded, classifies=classifies)
     return data.save_report(signature(package, file, classes) | data.description(encoded, "float64"), metrics)
 
 

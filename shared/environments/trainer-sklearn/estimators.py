@@ -72,7 +72,7 @@ def train() -> None:
     held_out = data.validation_rows(y, classifies=classifies, seed=0)
     if rows.test is None and rows.validation is None and held_out.any():
         answers = clone(model).fit(x[~held_out], y[~held_out]).predict(x[held_out])
-        metrics |= data.scores(answers, y[held_out], classifies=classifies, prefix="validation_")
+        metrics |= data.evaluate(answers, y[held_out], rows, classifies=classifies)
     data.save_report(signature(model) | data.description(rows, "float64"), metrics)
 
 

@@ -10,6 +10,7 @@ import json
 import math
 import os
 import sys
+from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -23,6 +24,7 @@ from polyshare.data.training.dataset import Dataset, Encoded, Rows
 
 ROOT = Path("/opt/ml")
 BASE = ROOT / "input/data/base"
+MOST_CLASSES = 30  # of a confusion matrix
 
 
 class Refused(Exception):
@@ -96,10 +98,24 @@ def all_scores(predict: Callable[[np.ndarray], np.ndarray], rows: Encoded, *, cl
     own = scores(predict(rows.train.x), rows.train.y, classifies=classifies)
     found = {"train_rows": len(rows.train.y), "train_score": own["accuracy" if classifies else "r2"]}
     if rows.validation is not None:
-        found |= scores(predict(rows.validation.x), rows.validation.y, classifies=classifies, prefix="validation_")
+        found |= evaluate(predict(rows.validation.x), rows.validation.y, rows, classifies=classifies)
     if rows.test is not None:
-        found |= {"test_rows": len(rows.test.y), **scores(predict(rows.test.x), rows.test.y, classifies=classifies)}
+        found["test_rows"] = len(rows.test.y)
+        found |= evaluate(predict(rows.test.x), rows.test.y, rows, classifies=classifies, split="test")
     return found
+
+
+def evaluate(
+    answers: np.ndarray, y: np.ndarray, rows: Encoded, *, classifies: bool, split: str = "validation"
+) -> dict[str, float]:
+    """The metrics on rows that the model did not learn from. Writes evaluation.json, of the test rows if there are any.
+
+    It has only counts, because the readers of a model need not be readers of its dataset.
+    """
+    if split == "test" or rows.test is None:
+        counts = _confusion(answers, y, np.unique(rows.train.y)) if classifies else _residuals(answers, y)
+        (ROOT / "output/evaluation.json").write_text(json.dumps({"split": split, **counts}) + "\n", "utf-8")
+    return scores(answers, y, classifies=classifies, prefix="" if split == "test" else f"{split}_")
 
 
 def save_report(signature: dict[str, Any], metrics: dict[str, Any]) -> None:
@@ -160,6 +176,27 @@ def scores(answers: np.ndarray, y: np.ndarray, *, classifies: bool, prefix: str 
             "rmse": np.sqrt(np.mean(errors**2)),
         }
     return {prefix + name: float(value) for name, value in found.items()}
+
+
+def _confusion(answers: np.ndarray, y: np.ndarray, classes: np.ndarray) -> dict[str, Any]:
+    """Rows by true and predicted class. Classes beyond the most frequent ones, and unknown labels, count as one."""
+    frequency = Counter(y.tolist())
+    kept = sorted(sorted(classes.tolist(), key=lambda one: -frequency[one])[:MOST_CLASSES])
+    places = {one: at for at, one in enumerate(kept)}
+    matrix = np.zeros((len(kept) + 1, len(kept) + 1), int)
+    for (true, predicted), count in Counter(zip(y.tolist(), np.ravel(answers).tolist(), strict=True)).items():
+        matrix[places.get(true, -1), places.get(predicted, -1)] += count
+    names = [*map(str, kept), *(["(other)"] if matrix[-1].any() or matrix[:, -1].any() else [])]
+    return {"classes": names, "confusion": matrix[: len(names), : len(names)].tolist()}
+
+
+def _residuals(answers: np.ndarray, y: np.ndarray) -> dict[str, Any]:
+    """A histogram of true minus predicted values, with zero in its middle."""
+    residuals = y - np.ravel(answers).astype(np.float64)
+    residuals = residuals[np.abs(residuals) < 1e300]  # without NaN, and with a finite range
+    largest = float(np.abs(residuals).max(initial=0.0)) or 1.0
+    counts, edges = np.histogram(residuals, 21, (-largest, largest))
+    return {"edges": edges.tolist(), "residuals": counts.tolist()}
 
 
 def _texts() -> dict[str, str]:

@@ -107,7 +107,7 @@ def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images
     metrics = data.all_scores(predict, encoded, classifies=plan.classifies)
     if rows.held_out.any() and encoded.validation is None:
         answers, y = predict(rows.x[rows.held_out]), encoded.train.y[rows.held_out]
-        metrics |= data.scores(answers, y, classifies=plan.classifies, prefix="validation_")
+        metrics |= data.evaluate(answers, y, encoded, classifies=plan.classifies)
     signature = {
         **description,
         "classes": rows.classes,

@@ -39,6 +39,13 @@ def metadata(layout: Layout) -> dict[str, Any]:
     return fields
 
 
+def keep_evaluation(layout: Layout, report: Path) -> None:
+    """Copy evaluation.json, if the training wrote one, to the folder of its report."""
+    if data := outputs.read_small(layout.output, "evaluation.json", _MAX_BYTES):
+        with suppress(OSError), (report / "evaluation.json").open("xb") as file:
+            file.write(data)
+
+
 def warnings(layout: Layout) -> list[str]:
     """The launcher's warning about unused parameters, if there is one."""
     text = outputs.read_small(layout.output, WARNING, 500)

@@ -245,6 +245,7 @@ class _Attempt:
 
     def _after(self, finished: Finished) -> dict[str, Any]:
         self._report.stage("publishing")
+        results.keep_evaluation(self._layout, self._log.parent)
         report = self._publish(self._log.parent, "there is no log")
         if finished.status != "done":
             finished = sizing.with_advice(finished, self._document, self._limits)

@@ -44,3 +44,16 @@ def test_scores_by_class_do_not_displace_the_overall_score(tmp_path: Path) -> No
 @pytest.mark.parametrize("text", ['{"loss": ', "[1]", "{}" + " " * 2**20], ids=["cut off", "list", "large"])
 def test_unreadable_file_is_named(text: str, tmp_path: Path) -> None:
     assert "metrics.json can't be read" in fields(tmp_path, text)["metrics_left_out"]
+
+
+def test_evaluation_joins_the_report_unless_it_is_a_link(tmp_path: Path) -> None:
+    layout, report = Layout(tmp_path), tmp_path / "report"
+    layout.make()
+    report.mkdir()
+    (tmp_path / "other.json").write_text("{}")
+    (layout.output / "evaluation.json").symlink_to(tmp_path / "other.json")
+    results.keep_evaluation(layout, report)
+    assert not list(report.iterdir())
+    (tmp_path / "other.json").replace(layout.output / "evaluation.json")
+    results.keep_evaluation(layout, report)
+    assert (report / "evaluation.json").read_text() == "{}"
