@@ -54,7 +54,7 @@ variable "functions" {
     govern           = { reaches = ["broker", "database", "store", "issuer"] }
     catalogue        = { reaches = ["database", "issuer"], secrets = ["database"] }
     hf               = { reaches = ["broker", "database", "store", "issuer"], seconds = 600 }
-    page             = { reaches = ["broker", "database", "store", "issuer", "registry"] }
+    page             = { reaches = ["broker", "database", "store", "issuer", "ledger", "registry"], seconds = 600 }
     mlaas            = { reaches = ["broker", "database", "store", "issuer", "ledger", "registry"], seconds = 600 }
     prove            = { reaches = ["database", "issuer", "ledger"], secrets = ["database"], image = "ledger" }
     webhooks         = { reaches = ["broker", "database", "issuer", "receivers"], secrets = ["events", "database"] }

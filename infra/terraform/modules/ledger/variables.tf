@@ -96,7 +96,7 @@ variable "storage" {
 variable "callers" {
   description = "Knative Services of the functions that connect to the nodes."
   type        = set(string)
-  default     = ["anchor", "prove", "mlaas", "fetch-asset"]
+  default     = ["anchor", "prove", "mlaas", "fetch-asset", "page"]
   nullable    = false
 }
 

@@ -181,8 +181,8 @@ run "a_function_reaches_only_what_it_needs" {
     condition = toset([
       for name in keys(output.services) : name
       if contains(flatten([for e in output.manifests["policy/${name}"].spec.egress : [for p in e.ports : p.port]]), 8545)
-    ]) == toset(["anchor", "prove", "mlaas", "fetch_asset"])
-    error_message = "Functions other than anchor, prove, mlaas and fetch_asset can reach the ledger."
+    ]) == toset(["anchor", "prove", "mlaas", "fetch_asset", "page"])
+    error_message = "Functions other than anchor, prove, mlaas, fetch_asset and page can reach the ledger."
   }
   assert {
     condition     = length(output.manifests["policy/anchor"].spec.ingress[0].from) == 2

@@ -37,7 +37,7 @@ run "only_those_who_read_and_write_it_reach_the_ledger" {
   assert {
     condition = toset([
       for from in output.manifests["policy/validators"].spec.ingress[1].from : values(from.podSelector.matchLabels)[0]
-    ]) == toset(["ledger-deploy", "anchor", "prove", "mlaas", "fetch-asset"])
+    ]) == toset(["ledger-deploy", "anchor", "prove", "mlaas", "fetch-asset", "page"])
     error_message = "Other pods can reach the nodes."
   }
   assert {
