@@ -12,10 +12,10 @@ import hashlib
 import re
 import unicodedata
 from array import array
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from polyshare.domain.hashing import Digest, part_count
 from polyshare.domain.tree import root
@@ -112,8 +112,8 @@ class Together:
     """
 
     def __init__(self) -> None:
-        self._files = [array("q") for _ in range(256)]  # hashes, which are compared by group
-        self._folders = [array("q") for _ in range(256)]
+        self._files: dict[int, array[int]] = defaultdict(partial(array, "q"))  # hashes, which are compared by group
+        self._folders: dict[int, array[int]] = defaultdict(partial(array, "q"))
         self._last = ""
         self._room = _MOST_FOLDERS
 
@@ -135,9 +135,9 @@ class Together:
     def check(self, paths: Iterable[str]) -> None:
         """Raises Invalid for a conflict. `paths` are the same paths again, to name those."""
         suspects: set[int] = set()
-        for group, folders in zip(self._files, self._folders, strict=True):
+        for number, group in self._files.items():
             once = set(group)
-            suspects |= once.intersection(folders)
+            suspects |= once.intersection(self._folders[number])
             if len(once) < len(group):
                 suspects.update(mark for mark, count in Counter(group).items() if count > 1)
             if len(suspects) > 1000:  # enough to name one

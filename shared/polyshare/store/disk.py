@@ -22,19 +22,23 @@ class Disk:
 
     def __init__(self, folder: str, bucket: str) -> None:
         self._folder, self._volumes, self._lock, self._flushed = folder, f"{bucket}_", threading.Lock(), 0.0
+        self._synced: dict[str, tuple[int, int, int]] = {}  # recently changed files, as they were before their sync
 
     def flush(self) -> None:
         """Earlier writes survive a power failure after this."""
         with self._lock:
-            began = time.time()
+            began, synced = time.time(), {}
             for folder, _, names in os.walk(self._folder):
                 if folder == self._folder:
                     names = [name for name in names if name.startswith(self._volumes)]
                 for path in (folder, *(f"{folder}/{name}" for name in names)):
                     with suppress(FileNotFoundError):  # the store tidies up
-                        if os.stat(path).st_mtime >= self._flushed:
-                            sync(path)
-            self._flushed = began - _COARSE
+                        if (status := os.stat(path)).st_mtime >= self._flushed:
+                            synced[path] = status.st_ino, status.st_size, status.st_mtime_ns
+                            # SeaweedFS only appends, so a write changes a file's size, even if not its time.
+                            if path == folder or synced[path] != self._synced.get(path):
+                                sync(path)
+            self._flushed, self._synced = began - _COARSE, synced
 
 
 class RemoteDisk:

@@ -31,6 +31,12 @@ def test_only_what_changed_in_the_bucket_is_flushed(tmp_path: Path, monkeypatch:
         os.utime(path, (time.time() - 60,) * 2)
     flushed.clear()
     disk.flush()
+    assert flushed == []
+    log = tmp_path / "index/1.log"
+    before = log.stat().st_mtime_ns
+    log.write_bytes(b"12")
+    os.utime(log, ns=(before, before))  # within one tick of the file system's clock
+    disk.flush()
     assert flushed == ["1.log"]
 
 

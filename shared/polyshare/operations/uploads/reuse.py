@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import cache
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -12,8 +14,8 @@ from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import Manifest, is_pack
 from polyshare.errors import TooLarge
-from polyshare.operations.rule import NOT_ERASED, readable
-from polyshare.operations.uploads.blobs import below, is_of_pack
+from polyshare.operations.rule import BY_READER, NOT_ERASED, reader
+from polyshare.operations.uploads.blobs import is_of_pack
 
 
 def reusable(
@@ -45,18 +47,24 @@ def _shared(
     listed = {
         str(number): (str(digest), str(digest.size), digest.parts_root.hex()) for number, digest in enumerate(wanted)
     }
+    keys = {"first_key": f"{organisation}/", "after_keys": f"{organisation}0"}  # as in `blobs.below`
+    values = {"wanted": listed, "organisation": organisation, **keys, **reader(caller, now)}
+    return [(wanted[int(number)], key) for number, key in connection.execute(_query(), values)]
+
+
+@cache
+def _query() -> sa.Select[Any]:
+    """Built once: that takes longer than to run it."""
     columns = sa.column("key", sa.String), sa.column("value", sa.JSON)
-    row = sa.func.json_each(sa.bindparam("wanted", listed, sa.JSON)).table_valued(*columns, name="wanted").c
+    row = sa.func.json_each(sa.bindparam("wanted", type_=sa.JSON)).table_valued(*columns, name="wanted").c
     digest, size, parts_root = (row.value[position].as_string() for position in range(3))
     blob = (
         sa.select(files.c.key)
         .join(assets, assets.c.id == files.c.asset)
-        .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), *below(f"{organisation}/"))
-        .where(files.c.parts_root == parts_root)
-        .where(assets.c.organisation == organisation, NOT_ERASED, readable(caller, now))
+        .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), files.c.parts_root == parts_root)
+        .where(files.c.key >= sa.bindparam("first_key"), files.c.key < sa.bindparam("after_keys"))
+        .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, BY_READER)
         .order_by(files.c.key)
         .limit(1)
     )
-    return [
-        (wanted[int(number)], key) for number, key in connection.execute(sa.select(row.key, blob.scalar_subquery()))
-    ]
+    return sa.select(row.key, blob.scalar_subquery())
