@@ -7,8 +7,10 @@ from typing import Any
 
 from polyshare.operations.access import organisation_of
 from polyshare.operations.compat import hub_commits
-from polyshare.web.function import Function
-from polyshare.web.hub.reading import info, paths_info, resolve, search, tree, whoami
+from polyshare.web.hub import history
+from polyshare.web.hub.function import HubFunction
+from polyshare.web.hub.reading import can_read, can_write, info, paths_info, resolve, tree, whoami
+from polyshare.web.hub.searching import search
 from polyshare.web.hub.uploading import (
     PARTS,
     admit_part,
@@ -26,7 +28,7 @@ from polyshare.web.route import Answer, Call, Content, Route
 
 _QUERY = (
     *("search", "author", "filter", "limit", "sort", "direction", "full", "config", "cardData", "blobs", "expand"),
-    *("securityStatus", "recursive", "cursor", "download"),
+    *("securityStatus", "recursive", "cursor", "download", "include_prs", "expand[]"),
 )
 
 
@@ -41,7 +43,7 @@ def _post(path: str, handler: Callable[[Call], Answer], body: Any = None, **more
 _REPOSITORY = "/api/{kind}/{org}/{name}"
 _LFS = "/{org}/{name}.git/info/lfs/objects"
 
-function = Function(
+function = HubFunction(
     "hf",
     [
         _get("/api/whoami-v2", whoami),
@@ -51,10 +53,16 @@ function = Function(
         _get(_REPOSITORY + "/tree/{revision}", tree),
         _get(_REPOSITORY + "/tree/{revision}/{path:path}", tree),
         _post(_REPOSITORY + "/paths-info/{revision}", paths_info, dict, auth="anyone"),
+        _get(_REPOSITORY + "/auth-check", can_read),
+        Route("GET", _REPOSITORY + "/auth-check/write", can_write, {200: Content}),
+        _get(_REPOSITORY + "/commits/{revision}", history.commits),
+        _get(_REPOSITORY + "/refs", history.refs),
+        _post(_REPOSITORY + "/tag/{revision}", history.create_tag, history.Tag),
+        Route("DELETE", _REPOSITORY + "/tag/{revision}", history.delete_tag, {200: Content}),
         _get("/{org}/{name}/resolve/{revision}/{path:path}", resolve),
         _get("/{kind}/{org}/{name}/resolve/{revision}/{path:path}", resolve),
         _post("/api/repos/create", create, hub_commits.Create),
-        _post("/api/validate-yaml", validate_yaml, dict),
+        _post("/api/validate-yaml", validate_yaml, dict, auth="anyone"),
         _post(_REPOSITORY + "/preupload/{revision}", preupload, hub_commits.Preupload),
         _get(_REPOSITORY + "/xet-write-token/{revision}", no_xet),
         *(_post(kind + _LFS + "/batch", start_uploads, hub_commits.Batch) for kind in ("", "/{kind}")),

@@ -175,6 +175,73 @@ print(json.dumps({
 """
 
 
+GUIDE = """
+import json, logging, sys
+from pathlib import Path
+from huggingface_hub import HfApi, ModelCard, hf_hub_download
+from huggingface_hub.errors import HfHubHTTPError
+
+folder, api, name, warnings = Path(sys.argv[1]) / "store", HfApi(), "local/guide-tagged", []
+logging.getLogger("huggingface_hub.utils._http").addFilter(lambda record: warnings.append(record.getMessage()))
+files = {"a/.zarray": "{}", "a/0": "1", ".env": "secret", ".gitignore": "*.log", "run.log": "", "polyshare.json": "{}"}
+for path, text in files.items():
+    (folder / path).parent.mkdir(parents=True, exist_ok=True)
+    (folder / path).write_text(text)
+
+def refused(call, *arguments, **more):
+    try:
+        list(call(*arguments, **more) or ())
+    except HfHubHTTPError as error:
+        return f"{type(error).__name__}: {error}"
+
+api.create_repo(name)
+first = api.upload_folder(repo_id=name, folder_path=folder, commit_message="Add a store", commit_description="Why")
+ModelCard("---\\nlicense: mit\\ntags: [guide]\\n---\\n").push_to_hub(name, commit_message="Add a card")
+for tag in ("v1.0", "1.0.0", "RC/1"):
+    api.create_tag(name, tag=tag, revision=first.oid)
+api.create_tag(name, tag="v1.0", exist_ok=True)
+api.delete_tag(name, tag="RC/1")
+api.auth_check(name, write=True)
+print(json.dumps({
+    "files": api.list_repo_files(name, revision="1.0.0"),
+    "warnings": [text for text in warnings if text.startswith("polyshare")],
+    "commits": [[one.title, one.message, one.authors] for one in api.list_repo_commits(name, formatted=True)],
+    "tags": {one.name: one.target_commit == first.oid for one in api.list_repo_refs(name).tags},
+    "found": [[one.id for one in api.list_models(filter=["guide", f"license:{licence}"])] for licence in ("mit", "x")],
+    "licence": api.model_info(name, expand=["tags", "sha"]).tags,
+    "refused": {
+        "delete_tag first": refused(api.create_tag, name, tag="v1.0"),
+        "RevisionNotFoundError": refused(api.delete_tag, name, tag="RC/1"),
+        "create_tag": refused(api.create_branch, name, branch="dev", exist_ok=True),
+        "no branches": refused(api.delete_branch, name, branch="dev"),
+        "polyshare revoke": refused(api.delete_repo, name, missing_ok=True),
+        "can't be renamed": refused(api.move_repo, name, "local/other"),
+        "upload_folder": refused(api.duplicate_repo, name, "local/other"),
+        "polyshare visibility": refused(api.update_repo_settings, name, private=False),
+        "history never changes": refused(api.super_squash_history, name),
+        "no discussions": refused(api.get_repo_discussions, name),
+        "list_repo_tree": refused(api.list_lfs_files, name),
+        "only models and datasets": refused(api.list_spaces),
+        "ORG/NAME": refused(hf_hub_download, "gpt2", "config.json"),
+        "unknown query parameter 'apps'": refused(api.list_models, apps="vllm"),
+    },
+}))
+"""
+
+
+def test_calls_of_its_guides_work_or_name_an_alternative(stack: Machine, tmp_path: Path) -> None:
+    found = run(stack, GUIDE, tmp_path)
+    assert {advice: text for advice, text in found.pop("refused").items() if advice not in str(text)} == {}
+    assert found == {
+        "files": ["a/.zarray", "a/0"],
+        "warnings": ["polyshare: left out hidden or ignored files: .env, .gitignore, polyshare.json, run.log"],
+        "commits": [["Add a card", "", ["me"]], ["Add a store", "Why", ["me"]]],
+        "tags": {"v1.0": True, "1.0.0": True},
+        "found": [["local/guide-tagged"], []],
+        "licence": ["guide", "license:mit"],
+    }
+
+
 def test_uploads_of_its_client_register_versions(stack: Machine, tmp_path: Path) -> None:
     found = run(stack, UPLOAD, tmp_path)
     client = stack.client()

@@ -80,6 +80,10 @@ DOORS = {
         "use", (DATASET, IMPORTED), path={"path": "in"}
     ),
     "hf POST /api/{kind}/{org}/{name}/paths-info/{revision}": Door("use", body="paths=<path>"),
+    "hf GET /api/{kind}/{org}/{name}/auth-check": Door("use"),
+    "hf GET /api/{kind}/{org}/{name}/auth-check/write": Door("use", needs=publishes_here),
+    "hf GET /api/{kind}/{org}/{name}/commits/{revision}": Door("use"),
+    "hf GET /api/{kind}/{org}/{name}/refs": Door("use"),
     "hf GET /{org}/{name}/resolve/{revision}/{path:path}": Door("use", (MODEL, *ONNX)),
     "hf GET /{kind}/{org}/{name}/resolve/{revision}/{path:path}": Door("use"),
     "hf POST /api/{kind}/{org}/{name}/preupload/{revision}": Door(
@@ -160,6 +164,9 @@ register_dataset POST /{id}/urls
 register_dataset POST /{id}/confirm
 register_model POST /{id}/urls
 register_model POST /{id}/confirm
+# Aliases, for those who can both use and govern a version: see tests/unit/operations/compat/test_hub_refs.py.
+hf POST /api/{kind}/{org}/{name}/tag/{revision}
+hf DELETE /api/{kind}/{org}/{name}/tag/{revision}
 # No asset. Events are tested in tests/unit/operations/webhooks.
 webhooks GET /
 webhooks POST /

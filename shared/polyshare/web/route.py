@@ -77,7 +77,7 @@ Handler = Callable[[Call], Answer | Awaitable[Answer]]
 class Route:
     """One operation of a function. `answers` (status → type) describes its responses for OpenAPI."""
 
-    method: Literal["GET", "POST", "PUT"]
+    method: Literal["GET", "POST", "PUT", "DELETE"]
     path: str  # each {parameter} is one URL-encoded segment; {ref} can be two
     handler: Handler
     answers: Mapping[int, type[Any] | None]

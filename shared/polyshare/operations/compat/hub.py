@@ -5,6 +5,7 @@ Clients keep the file list of a commit for good, so an asset has no commit befor
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -17,6 +18,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Kind, Visibility
+from polyshare.domain.foreign_aliases import to_alias
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Erased, Invalid, NotFound, TooLarge
@@ -28,6 +30,7 @@ from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket, Store
 
 NO_COMMIT = "0" * 40  # of a repository without files
+_COMMIT = re.compile("[0-9a-f]{40}")
 _MOST_CONTENTS = 4
 _MOST_FILES = 100_000  # of an asset: about 40 MB of memory, and 80 more for the answer to `tree`
 _BLOCK = 1024 * 1024
@@ -70,7 +73,7 @@ class Repository:
 
     @property
     def commit(self) -> str:
-        return (self.asset.address or NO_COMMIT).removeprefix("0x")
+        return commit_of(self.asset)
 
     @property
     def name(self) -> str:
@@ -127,21 +130,29 @@ def kinds(name: str) -> tuple[Kind, ...]:
 
 
 def find(ports: Ports, caller: Caller, kind: str, name: str, revision: str = "main") -> Repository:
-    """`revision` is main, a version such as 3, an alias, or a commit. Raises NotFound, RevisionNotFound.
+    """As `find_version`, with the files."""
+    found = find_version(ports, caller, kind, name, revision)
+    return Repository(found, Contents(found.id) if is_reserved(found) else _contents_of(ports, found))
+
+
+def find_version(ports: Ports, caller: Caller, kind: str, name: str, revision: str) -> Asset:
+    """`revision` is main, a version such as 3, a tag, or a commit. Raises NotFound, RevisionNotFound.
 
     These clients have no way to warn of a revoked asset, so they don't get it.
     """
     accepted, (organisation, _, short) = kinds(kind), name.partition("/")
+    revision = revision.removeprefix("refs/heads/")
     if revision == NO_COMMIT and (reserved := reserved_name(ports, caller, organisation, short)):
-        return Repository(reserved, Contents(reserved.id))
+        return reserved
     with ports.catalogue.reading() as connection:
         try:
-            if len(revision) == 40:
+            if _COMMIT.fullmatch(revision):
                 reference = _at(connection, f"0x{revision}")
             elif revision == "main":
                 reference = short if looks_like_an_id(short) else name
             else:
-                reference = f"{name}@{revision}"
+                tag = tag_of(revision)
+                reference = f"{name}@{revision if tag is None else to_alias(tag)}"
             found = find_named(connection, caller, reference, ports.clock.now())
         except (Invalid, NotFound) as error:
             if revision == "main":
@@ -150,14 +161,24 @@ def find(ports: Ports, caller: Caller, kind: str, name: str, revision: str = "ma
     if found.kind not in accepted or found.organisation != organisation or short not in (found.name, found.id):
         raise NotFound(f"{name[:200]} is not among the {kind}, or has no revision {revision[:100]!r}")
     if is_reserved(found):
-        return Repository(found, Contents(found.id))
+        return found
     try:
         check_content(found, f"{name}@{found.version}" if found.version else name, allow_revoked=False)
     except (Conflict, Erased) as error:
         raise RevisionNotFound(error.message) from error
     if found.state not in COMPLETE:
         raise RevisionNotFound(f"{name} is {found.state}: it has no files yet")
-    return Repository(found, _contents_of(ports, found))
+    return found
+
+
+def tag_of(revision: str) -> str | None:
+    """The tag that a revision names, unless it is a branch, a version or a commit."""
+    is_other = revision == "main" or re.fullmatch("[1-9][0-9]{0,8}|refs/heads/.*", revision)
+    return None if is_other or _COMMIT.fullmatch(revision) else revision.removeprefix("refs/tags/")
+
+
+def commit_of(asset: Asset) -> str:
+    return (asset.address or NO_COMMIT).removeprefix("0x")
 
 
 def _at(connection: sa.Connection, address: str) -> str:

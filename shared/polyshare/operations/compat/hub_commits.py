@@ -23,7 +23,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import Hashed, hash_bytes, part_count, part_range
 from polyshare.domain.listing import Listed
-from polyshare.domain.manifest import check_path
+from polyshare.domain.manifest import LIST, check_path
+from polyshare.domain.selection import is_hidden
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, TooLarge, Unavailable
 from polyshare.operations.access import organisation_of
 from polyshare.operations.compat.hub import Contents, EntryNotFound, Repository, RevisionNotFound, find, kinds
@@ -40,10 +41,13 @@ from polyshare.operations.uploads.session import put_inline
 from polyshare.ports import Bucket
 from polyshare.transport import folder
 from polyshare.transport.packs import LARGEST_FILE
+from polyshare.verify.document import DOCUMENT
 
 _CHECK_SECONDS = 20.0  # in one request; clients repeat it
 _LONGEST_LINE = 2 * LARGEST_FILE
 _MOST_OPERATIONS, _LARGEST_OPERATIONS = 100_000, 128 * 1024 * 1024
+_MOST_COMPARISONS = 50_000_000  # characters of a .gitignore, times names in paths
+_LONGEST_MESSAGE = 2000  # characters; they always fit into a metadata field
 _REGISTERED_AS = {"models": Kind.IMPORTED_MODEL, "datasets": Kind.DATASET}
 
 
@@ -67,12 +71,17 @@ class Create(Struct):
 class Planned(Struct):
     """A file that a client wants to commit."""
 
-    path: str
+    path: Annotated[str, Meta(max_length=1024)]
     size: Size
 
 
 class Preupload(Struct):
     files: list[Planned]
+    gitIgnore: Annotated[str, Meta(max_length=65_536)] | None = None
+
+    def __post_init__(self) -> None:
+        if len(self.gitIgnore or "") * sum(1 + file.path.count("/") for file in self.files) > _MOST_COMPARISONS:
+            raise ValueError("too many files for a .gitignore of this size: shorten it")
 
 
 class Batch(Struct):
@@ -87,6 +96,8 @@ class Change(Struct):
     oid: str = ""
     size: Size = 0
     parentCommit: str | None = None
+    summary: str | None = None
+    description: str | None = None
 
 
 class Operation(Struct):
@@ -146,6 +157,11 @@ def newest(ports: Ports, caller: Caller, kind: str, name: str) -> Repository:
         return Repository(reserved, Contents(reserved.id))
 
 
+def is_left_out(path: str) -> bool:
+    """Whether a file is hidden, or one that `polyshare fetch` adds. Paths such as ../a are invalid instead."""
+    return path in (DOCUMENT, LIST) or (is_hidden(path) and {".", ".."}.isdisjoint(path.split("/")))
+
+
 def checked_sha256(repository: Repository, file: Listed) -> str | None:
     """A file's SHA-256, unless it is only its registrant's claim: of large files, the store checks only the parts."""
     is_checked = not file.parts_root or repository.contents.key(file).endswith(f"/lfs-{file.size}-{file.sha256}")
@@ -176,14 +192,16 @@ def check(ports: Ports, caller: Caller, kind: str, name: str, uploaded: Object) 
     _finish(ports, _key_of(upload, uploaded), uploaded)
 
 
-def commit(ports: Ports, caller: Caller, kind: str, name: str, body: Iterator[bytes]) -> str:
-    """Register the next version: the newest one's files with the changes in `body`. Returns its commit.
+def commit(ports: Ports, caller: Caller, kind: str, name: str, body: Iterator[bytes]) -> tuple[str, list[str]]:
+    """Register the next version: the newest one's files with the changes in `body`.
 
-    Without a change, it is that of the newest version. Raises NotFound, Forbidden, Invalid, Conflict.
+    Returns its commit, or without a change that of the newest version, and the paths that were left out.
+    Raises NotFound, Forbidden, Invalid, Conflict.
     """
     kinds(kind)
+    left_out: list[str] = []
     with Staging(ports, caller, _REGISTERED_AS[kind], name.partition("/")[0]) as staging:
-        return _commit(ports, caller, kind, name, list(_read(body, staging)))
+        return _commit(ports, caller, kind, name, list(_read(body, staging, left_out))), left_out
 
 
 def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequence[Operation | _Stored]) -> str:
@@ -206,7 +224,7 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
     manifest = folder.manifest_of(sources)
     declaration = Declaration(
         _REGISTERED_AS[kind],
-        Registration(organisation=organisation, name=short, visibility=visibility),
+        Registration(organisation=organisation, name=short, visibility=visibility, metadata=_message(operations)),
         manifest,
         fields=_model_fields(ports, changed) if kind == "models" else {},
         reserved=reserved.id if reserved else None,
@@ -221,6 +239,13 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
     while isinstance(answer, Uploading):
         answer = confirm(ports, answer.id)
     return answer.address.removeprefix("0x")
+
+
+def _message(operations: Sequence[Operation | _Stored]) -> dict[str, Any]:
+    """A commit's message as metadata."""
+    header = next((one.value for one in operations if isinstance(one, Operation) and one.key == "header"), Change())
+    texts = {"commit_message": header.summary, "commit_description": header.description}
+    return {name: text[:_LONGEST_MESSAGE] for name, text in texts.items() if text}
 
 
 def _model_fields(ports: Ports, sources: Sequence[folder.Source]) -> dict[str, Any]:
@@ -286,7 +311,7 @@ def _with_folders(path: str) -> Iterator[str]:
         path = path.rpartition("/")[0]
 
 
-def _read(body: Iterator[bytes], staging: Staging) -> Iterator[Operation | _Stored]:
+def _read(body: Iterator[bytes], staging: Staging, left_out: list[str]) -> Iterator[Operation | _Stored]:
     room = _LARGEST_OPERATIONS
     for number, line in enumerate(_lines(body)):
         operation = decode(line, Operation)
@@ -294,6 +319,9 @@ def _read(body: Iterator[bytes], staging: Staging) -> Iterator[Operation | _Stor
         if number > _MOST_OPERATIONS or room < 0:
             limit = f"{_MOST_OPERATIONS} operations, and {_LARGEST_OPERATIONS} bytes besides files"
             raise TooLarge(f"a commit has at most {limit}: send several")
+        if operation.key in ("file", "lfsFile") and is_left_out(operation.value.path):
+            left_out.append(operation.value.path)
+            continue
         yield _sent(operation.value, staging) if operation.key == "file" else operation
 
 

@@ -1,41 +1,25 @@
-"""Names, URLs, answers and errors in the Hub's forms."""
+"""Names, URLs, answers and warnings in the Hub's forms."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
-from functools import wraps
+import re
+from collections.abc import Mapping
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlsplit
+from zlib import crc32
 
-from polyshare.errors import NotFound, PolyshareError
-from polyshare.operations.compat import hub
 from polyshare.settings import function_url
-from polyshare.web.route import Answer, Call, Content
+from polyshare.web.route import Call, Content
 
-_CODES = {hub.EntryNotFound: "EntryNotFound", hub.RevisionNotFound: "RevisionNotFound", NotFound: "RepoNotFound"}
-
-
-def answered(handler: Callable[[Call], Answer]) -> Callable[[Call], Answer]:
-    """Answer errors in the form that clients know."""
-
-    @wraps(handler)
-    def answer(call: Call) -> Answer:
-        try:
-            return handler(call)
-        except NotFound as error:
-            code = next(code for kind, code in _CODES.items() if isinstance(error, kind))
-            return Answer(404, as_json({"error": error.message}, {"x-error-code": code, **_message(error)}))
-        except PolyshareError as error:
-            error.fields.setdefault("error", error.message)
-            raise
-
-    return answer
-
-
-def _message(error: PolyshareError) -> dict[str, str]:
-    """The header with the reason, which clients show: an answer to HEAD has no body."""
-    return {"x-error-message": error.message.encode("ascii", "replace").decode().replace("\n", " ")}
+TAG_FIELDS = {  # metadata fields, and the prefixes of the tags that they become
+    "tags": ("",),
+    "framework": ("",),
+    "licence": ("license:",),
+    "language": ("", "language:"),
+    "task_categories": ("task_categories:",),
+}
 
 
 def named(call: Call) -> tuple[str, str]:
@@ -52,6 +36,26 @@ def endpoint(call: Call) -> str:
 def url_of(call: Call, kind: str, name: str) -> str:
     """The URL of a repository."""
     return f"{endpoint(call)}/{name}" if kind == "models" else f"{endpoint(call)}/{kind}/{name}"
+
+
+def tags_of(fields: Mapping[str, Any]) -> list[str]:
+    """The tags by which the Hub filters repositories."""
+    items = ((name, item.strip()) for name in TAG_FIELDS for item in str(fields.get(name) or "").split(","))
+    return [prefix + item for name, item in items if item for prefix in TAG_FIELDS[name]]
+
+
+def warning(text: str) -> dict[str, str]:
+    """The header that clients log as a warning, once for each topic."""
+    message = as_header(text)
+    return {"x-hf-warning": f"polyshare-{crc32(message.encode()):x}; polyshare: {message}"}
+
+
+def as_header(text: str) -> str:
+    return re.sub("[^ -~]", "?", text.replace("\n", " "))[:1000].strip()
+
+
+def as_time(seconds: float) -> str:
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def as_json(value: Any, headers: dict[str, str] | None = None) -> Content:

@@ -1,4 +1,4 @@
-"""Searching and downloading."""
+"""Describing and downloading repositories."""
 
 from __future__ import annotations
 
@@ -6,32 +6,15 @@ from collections.abc import Iterator
 
 from polyshare import api
 from polyshare.errors import Unauthenticated
+from polyshare.operations.access import organisation_of
 from polyshare.operations.compat import hub
 from polyshare.operations.reading.fetch_asset import note_read, sign
-from polyshare.operations.reading.lineage import listing
 from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.downloads import ranged
-from polyshare.web.hub.protocol import answered, as_json, named
+from polyshare.web.hub.protocol import as_json, as_time, named, tags_of
 from polyshare.web.route import Answer, Call, Content
 
 
-@answered
-def search(call: Call) -> Answer:
-    """Search models or datasets by name."""
-    author, words = call.query.get("author", ""), call.query.get("search", "").rpartition("/")[2]
-    found = []
-    for kind in hub.kinds(call.path["kind"]):
-        found += listing(call.ports, call.caller, kind=kind.label, organisation=author, q=words, limit=100).assets
-    found = [one for one in found if not one.revoked and not one.erased]
-    newest = {f"{one.organisation}/{one.name}": one for one in reversed(found) if one.name and one.address}
-    shown = [
-        {"id": name, "sha": (one.address or "").removeprefix("0x"), "private": one.visibility != "public", "tags": []}
-        for name, one in reversed(newest.items())
-    ]
-    return Answer(200, as_json(shown[: call.integer("limit", 100, maximum=1000)]))
-
-
-@answered
 def info(call: Call) -> Answer:
     """A repository and its files."""
     found = _repository(call)
@@ -40,26 +23,27 @@ def info(call: Call) -> Answer:
     siblings = [
         {"rfilename": path, **{name: hub.entry(file)[name] for name in keep}} for path, file in found.files.items()
     ]
-    about = {"id": found.name, "sha": found.commit, "private": found.is_private, "tags": [], "siblings": siblings}
+    about = {"id": found.name, "sha": found.commit, "private": found.is_private, "siblings": siblings}
+    asset = found.asset
+    about |= {"author": asset.organisation, "lastModified": as_time(asset.created), "tags": tags_of(asset.fields)}
     return Answer(200, as_json({**about, "modelId": found.name, "disabled": False, "gated": False}))
 
 
-@answered
 def tree(call: Call) -> Answer:
     """The files in a folder."""
     recursive = call.query.get("recursive", "").lower() in ("true", "1")
     return Answer(200, as_json(list(_repository(call).entries(call.path.get("path", ""), recursive=recursive))))
 
 
-@answered
 def paths_info(call: Call) -> Answer:
-    """Some files, by their paths."""
+    """Some files and folders, by their paths."""
     found, wanted = _repository(call), call.body.get("paths", [])
     paths = [path for path in (wanted if isinstance(wanted, list) else [wanted]) if isinstance(path, str)]
-    return Answer(200, as_json([hub.entry(found.files[path]) for path in paths if path in found.files]))
+    others = set(paths) - found.files.keys()
+    folders = [one for one in found.entries("", recursive=True) if one["path"] in others] if others else []
+    return Answer(200, as_json([hub.entry(found.files[path]) for path in paths if path in found.files] + folders))
 
 
-@answered
 def resolve(call: Call) -> Answer:
     """A file: small ones are answered directly, others by a redirect to the object store."""
     found, path = _repository(call), call.path["path"]
@@ -79,6 +63,18 @@ def resolve(call: Call) -> Answer:
     (signed,) = sign(call.ports, call.caller, found.asset.id, api.AskDownloadUrls(paths=[path]))
     headers |= {"location": signed.url, "x-linked-etag": f'"{file.sha256}"', "x-linked-size": str(file.size)}
     return Answer(302, Content(iter(()), 0, "text/plain", headers))
+
+
+def can_read(call: Call) -> Answer:
+    """Whether the caller can download a repository."""
+    hub.find_version(call.ports, call.caller, *named(call), "main")
+    return Answer(200, as_json({}))
+
+
+def can_write(call: Call) -> Answer:
+    """Whether the caller can commit to a repository."""
+    organisation_of(call.caller, call.path["org"])
+    return can_read(call)
 
 
 def whoami(call: Call) -> Answer:

@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from urllib.parse import urlencode
 
 from polyshare.domain.assets import Visibility
 from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.operations.compat import hub_commits, hub_parts
 from polyshare.transport.packs import LARGEST_FILE
-from polyshare.web.hub.protocol import answered, as_json, endpoint, named, url_of
+from polyshare.web.hub.gitignore import GitIgnore
+from polyshare.web.hub.protocol import as_json, endpoint, named, url_of, warning
 from polyshare.web.route import Answer, Call, Content
 
 PARTS = "/api/lfs/parts"
 _SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files before it commits them
 
 
-@answered
 def create(call: Call) -> Answer:
     """Reserve a name."""
     body: hub_commits.Create = call.body
@@ -35,26 +37,27 @@ def create(call: Call) -> Answer:
 
 
 def validate_yaml(call: Call) -> Answer:
-    """Accept the metadata in a README.md: they are a file like others here."""
+    """Accept the metadata in a README.md: they are a file like others here. ModelCard sends no token."""
     return Answer(200, as_json({"errors": [], "warnings": []}))
 
 
-@answered
 def preupload(call: Call) -> Answer:
     """How to send each file: in the commit, or before it."""
     kind, name = named(call)
     base = hub_commits.newest(call.ports, call.caller, kind, name)
-    files = []
+    files, ignored, rules = [], [], GitIgnore(call.body.gitIgnore or "")
     for file in call.body.files:
+        if hub_commits.is_left_out(file.path) or rules.ignores(file.path):
+            ignored.append(file.path)
+            files.append({"path": file.path, "uploadMode": "regular", "shouldIgnore": True, "oid": None})
+            continue
         is_large = file.size > LARGEST_FILE or file.path.endswith(_SENT_FIRST)
         known, mode = base.files.get(check_path(file.path)), "lfs" if is_large else "regular"
         oid = hub_commits.checked_sha256(base, known) if known and mode == "lfs" else None
-        is_hidden = any(part.startswith(".") for part in file.path.split("/"))  # polyshare registers no hidden files
-        files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": is_hidden, "oid": oid})
-    return Answer(200, as_json({"files": files}))
+        files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": False, "oid": oid})
+    return Answer(200, as_json({"files": files}, _left_out(ignored)))
 
 
-@answered
 def start_uploads(call: Call) -> Answer:
     """URLs for files that are sent before the commit, in Git LFS's form with the Hub's extension for large files."""
     kind, name = named(call)
@@ -74,7 +77,6 @@ def admit_part(call: Call) -> None:
     hub_parts.admit(call.ports, call.query.get("ticket", ""))
 
 
-@answered
 def put_part(call: Call) -> Answer:
     """Store a part of a large file. Clients require an ETag, but the registry doesn't use it."""
     assert call.stream is not None
@@ -87,23 +89,25 @@ def sent(call: Call) -> Answer:
     return Answer(200, as_json({}))
 
 
-@answered
 def verify(call: Call) -> Answer:
     """Check a file in the store."""
     hub_commits.check(call.ports, call.caller, *named(call), call.body)
     return Answer(200, as_json({}))
 
 
-@answered
 def commit(call: Call) -> Answer:
     """Register the next version."""
     kind, name = named(call)
     if call.path["revision"] != "main" or call.query.get("create_pr"):
-        raise Invalid("a registry has versions, but no branches or pull requests: commit to main")
+        raise Invalid("a registry has versions, but no branches or pull requests: commit to main, then use create_tag")
     assert call.stream is not None
-    oid = hub_commits.commit(call.ports, call.caller, kind, name, call.stream)
+    oid, hidden = hub_commits.commit(call.ports, call.caller, kind, name, call.stream)
     url = f"{url_of(call, kind, name)}/commit/{oid}"
-    return Answer(200, as_json({"success": True, "commitOid": oid, "commitUrl": url}))
+    return Answer(200, as_json({"success": True, "commitOid": oid, "commitUrl": url}, _left_out(hidden)))
+
+
+def _left_out(paths: Sequence[str]) -> dict[str, str]:
+    return warning(f"left out hidden or ignored files: {few([path[:150] for path in paths])}") if paths else {}
 
 
 def no_xet(call: Call) -> Answer:
