@@ -56,9 +56,10 @@ for factor in (2, 3):
     version = mlflow.register_model(model.model_uri, "Times.two" if "sqlite" in mlflow.get_registry_uri() else "times")
 client = mlflow.MlflowClient()
 client.set_registered_model_alias(version.name, "best", "1")
-client.copy_model_version(f"models:/{version.name}/1", "copied")
+client.copy_model_version(f"models:/{version.name}/1", f"{version.name}-copy")
 names = [version.name + which for which in ("/1", "/2", "/latest", "@best")]
-print(json.dumps([mlflow.pyfunc.load_model(f"models:/{name}").predict(7) for name in (*names, "copied/1")]))
+copy = f"{version.name}-copy/1"
+print(json.dumps([mlflow.pyfunc.load_model(f"models:/{name}").predict(7) for name in (*names, copy)]))
 """
 
 
@@ -137,7 +138,7 @@ def test_trained_models_are_loaded_as_their_translation(stack: Machine, tmp_path
 
     import mlflow  # noqa: F401 - it loads the plugin
 
-    from polyshare.client.integrations.mlflow import _Loadable
+    from polyshare.client.integrations.mlflow.artifacts import _Loadable
 
     with Lying(stack.client().profile) as client, pytest.raises(Mismatch, match="made from another model"):
         _Loadable(client, "local/victim")

@@ -1,12 +1,18 @@
-"""Import models from an MLflow registry: the one that MLFLOW_REGISTRY_URI or MLFLOW_TRACKING_URI names."""
+"""Import models from an MLflow registry: the one that MLFLOW_REGISTRY_URI or MLFLOW_TRACKING_URI names.
+
+A name, a version number or an alias means the same files afterwards as in MLflow. A model for which that is impossible
+is refused.
+"""
 
 from __future__ import annotations
 
-import logging
 import re
-from collections.abc import Iterator, Mapping
+import tempfile
+from collections import Counter
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from shlex import quote as shell_quote
 from typing import Any
 from urllib.parse import quote
 
@@ -14,80 +20,211 @@ import mlflow
 from mlflow import MlflowClient
 from mlflow.exceptions import MlflowException
 
-from polyshare.api import Registered
+from polyshare.api import Listed, Registered
 from polyshare.client import Client
-from polyshare.domain.metadata import check_fields
-from polyshare.domain.metrics import as_field
-from polyshare.domain.values import read_metadata
-from polyshare.errors import Invalid, NotFound, Unavailable
+from polyshare.client.integrations.mlflow import metadata, names
+from polyshare.client.integrations.mlflow.aliases import copy_aliases
+from polyshare.client.integrations.notebook import default_progress
+from polyshare.errors import Conflict, Invalid, Misconfigured, NotFound, PolyshareError, Unauthenticated, Unavailable
 
 SCHEME = "mlflow://"
-_MOST_FIELDS = 200
-_log = logging.getLogger(__name__)
 
 
 def import_versions(client: Client, source: str, name: str | None = None, **options: Any) -> Iterator[Registered]:
     """Import mlflow://NAME/VERSION, all versions of mlflow://NAME, or all models for mlflow://, with their aliases.
 
     Versions that were imported before are skipped, so the same call continues after an interruption. `options` are
-    those of `Client.import_model`.
+    those of `Client.import_model`. If some of several models fail, it raises Conflict after importing the others.
     """
-    model, _, version = source.removeprefix(SCHEME).partition("/")
+    model, number = _split(source)
+    if _registry().startswith("polyshare:"):
+        raise Misconfigured("MLflow's registry is polyshare itself: set MLFLOW_REGISTRY_URI to the one to import")
     with _errors(source):
-        found = mlflow.search_model_versions(filter_string=f'name="{model}"' if model else None)
-    found = [one for one in found if version in ("", str(one.version))]
-    if not found:
+        is_plain = re.fullmatch(r"[\w .-]+", model)  # MLflow's filters can't escape quotes
+        found = mlflow.search_model_versions(filter_string=f"name='{model}'" if is_plain else None)
+    models: dict[str, dict[int, Any]] = {}
+    for one in found:
+        if model in ("", one.name) and one.status != "FAILED_REGISTRATION":
+            models.setdefault(one.name, {})[int(one.version)] = one
+    if not models or (number is not None and number not in models[model]):
         raise NotFound(f"{_registry()} has no {source}")
-    for one in sorted(found, key=lambda one: (one.name, int(one.version))):
-        own = name or re.sub("[^a-z0-9._-]+", "-", one.name.lower()).strip("._-")
-        owner, _, short = own.rpartition("/")
-        owner = owner or options.get("organisation") or client.profile.organisation or ""
-        known = client.list(organisation=owner, name=short, where=[f"origin={_origin(one)[:200]}"]).assets
-        registered = None if known else client.import_model(f"{SCHEME}{one.name}/{one.version}", name=own, **options)
-        for alias in MlflowClient().get_model_version(one.name, one.version).aliases:
-            client.set_alias(registered.id if registered else known[0].id, alias.lower())
-        if registered:
-            yield registered
+    if name and len(models) > 1:
+        raise Invalid(f"one name would merge {len(models)} models: import each with {SCHEME}NAME")
+    problems = []
+    for original, versions in sorted(models.items()):
+        try:
+            yield from _Import(client, original, versions, name, options).run(number)
+        except PolyshareError as error:
+            if len(models) == 1 or isinstance(error, Unauthenticated):
+                raise
+            problems.append(f"{original}: {error.message}")
+    if problems:
+        raise Conflict("\n".join([f"{len(problems)} of {len(models)} models were not imported completely:", *problems]))
 
 
 def download(source: str, folder: Path) -> tuple[Path, dict[str, Any]]:
     """Download mlflow://NAME/VERSION. Returns its folder and its metadata."""
-    name, _, version = source.removeprefix(SCHEME).partition("/")
+    name, _, version = source.removeprefix(SCHEME).rpartition("/")
     with _errors(source):
-        found = MlflowClient().get_model_version(name, version)
-        path = mlflow.artifacts.download_artifacts(f"models:/{name}/{version}", dst_path=str(folder))
-    return Path(path), {**metadata_of(found.run_id, found.tags, found.description), "origin": _origin(found)}
+        registry = MlflowClient()
+        found, model = registry.get_model_version(name, version), registry.get_registered_model(name)
+        uri = f"models:/{name}/{version}"
+        if re.search("[/?#@;]", name):  # such a URI would be split elsewhere
+            uri = registry.get_model_version_download_uri(name, version)
+        path = mlflow.artifacts.download_artifacts(uri, dst_path=str(folder))
+    further = {
+        "origin": _origin(found.name, found.version),
+        "description": found.description,
+        metadata.CREATED: found.creation_timestamp,
+        metadata.RUN_LINK: found.run_link,
+        metadata.MODEL: metadata.write_model(model.description, model.tags),
+    }
+    return Path(path), metadata.metadata_of(registry, found.run_id, found.tags, further)
 
 
-def metadata_of(run_id: str | None, tags: Mapping[str, str], description: str | None) -> dict[str, Any]:
-    """The metadata of a model version: its description and tags, and the metrics, parameters and tags of its run."""
-    found: dict[str, Any] = {"description": description, "mlflow_run": run_id}
-    if run_id:
-        with suppress(MlflowException):  # the run may be deleted
-            run = MlflowClient().get_run(run_id).data
-            found |= {f"metric_{name}": as_field(value) for name, value in run.metrics.items()}
-            found |= {f"parameter_{name}": _number(value) for name, value in run.params.items()}
-            tags = {**run.tags, **tags}
-    found |= {f"tag_{name}": value for name, value in tags.items() if not name.startswith("mlflow.")}
-    found = {name: value for name, value in found.items() if value not in (None, "")}
-    fields: dict[str, Any] = {}
-    for name, value in list(found.items())[:_MOST_FIELDS]:
-        with suppress(Invalid):
-            fields |= check_fields({name: value})
-    if left := [name for name in found if name not in fields]:
-        _log.warning("left out, because they are too many or too long: %s", ", ".join(left))
-    return fields
+class _Import:
+    """The import of one model. With a name that the user chose, versions can follow others and get new numbers."""
+
+    def __init__(
+        self, client: Client, model: str, versions: dict[int, Any], name: str | None, options: dict[str, Any]
+    ) -> None:
+        self.client, self.model, self.versions, self.options = client, model, versions, options
+        self.note = (options.get("progress") or default_progress()).note
+        self.is_chosen = bool(name)
+        prefix, _, short = (name or "").rpartition("/")
+        owner = prefix or options.get("organisation") or client.profile.organisation
+        if not owner:
+            raise Invalid("the import has no organisation: add --organisation")
+        self.name = f"{owner}/{short}" if name else self._default_name(owner)
+        self.existing = names.versions(client, self.name)
+        self.known = self._known(self.existing)
+
+    def run(self, only: int | None) -> Iterator[Registered]:
+        """Import one version or all. Earlier versions come with it, unless the name was chosen."""
+        is_alone = self.is_chosen and only is not None
+        wanted = [one for one in sorted(self.versions) if only in (None, one) or (not is_alone and one < (only or 0))]
+        last = self._last_number()
+        for one in self.existing:
+            if self._is_placeholder(one) and not one.revoked:  # after an interruption
+                self._revoke_placeholder(one.id)
+        numbers = {number: one.version or 0 for number, one in self.known.items()}
+        for number in (one for one in wanted if one not in self.known):
+            if number <= last and not self.is_chosen:
+                self._refuse_taken(number)
+                continue
+            while last + 1 < number and not is_alone:
+                last = self._add_placeholder(last + 1)
+            registered = self._add(number)
+            last = numbers[number] = registered.version or 0
+            if only in (None, number):
+                yield registered
+            else:
+                self.note(f"also registered {self.name}@{number}, so that version {only} keeps its number")
+        for number, here in sorted(numbers.items()):
+            if here != number and number in wanted:
+                self.note(f"version {number} of {self.model!r} is {self.name}@{here}")
+        if numbers:
+            with _errors(SCHEME + self.model):
+                aliases = MlflowClient().get_registered_model(self.model).aliases
+            copy_aliases(self.client, self.name, aliases, self.versions, numbers, self.note)
+
+    def _default_name(self, owner: str) -> str:
+        """Raises Conflict if the name belongs to another asset."""
+        name = names.stored_name(self.client, owner, self.model)
+        existing, short = names.versions(self.client, name), name.partition("/")[2]
+        if not existing and short != self.model and self._is_model(short):
+            name = names.unique_name(owner, self.model)  # the plain name is another model's own
+        elif not all(map(self._is_placeholder, existing)) and not self._known(existing):
+            imported = names.listed(self.client, organisation=owner, kind="imported_model")
+            chosen = Counter(one.name for one in imported if self._is_same(one))
+            if not chosen:
+                raise Conflict(f"{name} is another asset than MLflow's {self.model!r}: {self._advice()}")
+            name = f"{owner}/{chosen.most_common(1)[0][0]}"
+        if self.model.startswith(f"{owner}."):
+            self.note(f"MLflow reads {owner}. as the organisation: write {owner}.{self.model} for {name}")
+        elif name != f"{owner}/{self.model}":
+            self.note(f"{self.model!r} is {name}")
+        return name
+
+    def _is_model(self, name: str) -> bool:
+        with _errors(SCHEME + name):
+            return bool(mlflow.search_registered_models(filter_string=f"name='{name}'", max_results=1))
+
+    def _known(self, existing: list[Listed]) -> dict[int, Listed]:
+        """The versions that were imported before, by their numbers in MLflow. It may have deleted some since."""
+        same, deleted, is_replaced = {}, {}, False
+        for one in sorted(existing, key=lambda one: not one.revoked):
+            model, number = names.imported_from(one) or ("", 0)
+            if self._is_same(one):
+                same[number] = one
+            elif model == self.model and number in self.versions:
+                is_replaced = True
+            elif model == self.model and one.fields["origin"] == _origin(model, number):
+                deleted[number] = one
+        return {} if is_replaced and not same else deleted | same
+
+    def _is_same(self, one: Listed) -> bool:
+        """False for a version of another model, also if that had the same name in this or another registry."""
+        model, number = names.imported_from(one) or ("", 0)
+        if model != self.model or number not in self.versions:
+            return False
+        version, fields = self.versions[number], one.fields
+        if metadata.CREATED in fields:
+            return bool(fields[metadata.CREATED] == version.creation_timestamp)
+        return (fields["origin"], fields.get(metadata.RUN)) == (_origin(model, number), version.run_id or None)
+
+    def _is_placeholder(self, one: Listed) -> bool:
+        return metadata.DELETED in one.fields and names.written_name(one) == self.model
+
+    def _last_number(self) -> int:
+        last = max((one.version or 0 for one in self.existing), default=0)
+        with suppress(NotFound):
+            while True:  # lists lack erased versions
+                last = self.client.status(f"{self.name}@{last + 1}").version or last + 1
+        return last
+
+    def _refuse_taken(self, number: int) -> None:
+        if any(one.version == number for one in self.existing):
+            raise Conflict(f"{self.name}@{number} is not version {number} of {self.model!r}: {self._advice()}")
+        self.note(f"skipped version {number} of {self.model!r}: {self.name}@{number} is erased, or you can't read it")
+
+    def _add(self, number: int) -> Registered:
+        if self.versions[number].status == "PENDING_REGISTRATION":
+            raise Unavailable(f"MLflow is still registering version {number} of {self.model!r}: try again later")
+        registered = self.client.import_model(f"{SCHEME}{self.model}/{number}", name=self.name, **self.options)
+        if registered.version != number and not self.is_chosen:
+            self.client.revoke(registered.id, f"it is version {number} in MLflow, but got another number")
+            raise Conflict(f"someone else added a version to {self.name}: {self._advice()}")
+        return registered
+
+    def _add_placeholder(self, number: int) -> int:
+        """Use up the number of a deleted version. Returns the placeholder's number."""
+        fields = {metadata.NAME: self.model, metadata.DELETED: True}
+        options: dict[str, Any] = {key: self.options.get(key) for key in ("visibility", "sign")}
+        with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
+            Path(folder, "deleted.txt").write_text(f"Version {number} was deleted in MLflow before the import.\n")
+            registered = self.client.import_model(folder, name=self.name, metadata=fields, **options)
+        self._revoke_placeholder(registered.id)
+        self.note(f"MLflow has no version {number} of {self.model!r}: {self.name}@{number} is a revoked placeholder")
+        return registered.version or number
+
+    def _revoke_placeholder(self, asset: str) -> None:
+        self.client.revoke(asset, "deleted in MLflow before the import")
+
+    def _advice(self) -> str:
+        return f"choose a name with  polyshare model import {shell_quote(SCHEME + self.model)} --name NAME"
 
 
-def _number(text: str) -> object:
-    """MLflow stores parameters as text."""
-    value = read_metadata(text)
-    return value if isinstance(value, int | float) else text
+def _split(source: str) -> tuple[str, int | None]:
+    """The name and the version in a source. Either can be missing."""
+    path = source.removeprefix(SCHEME).rstrip("/")
+    versioned = re.fullmatch("(.+)/([0-9]+)", path)
+    return (versioned[1], int(versioned[2])) if versioned else (path, None)
 
 
-def _origin(version: Any) -> str:
+def _origin(model: str, number: int) -> str:
     """The page of a model version."""
-    return f"{_registry()}/#/models/{quote(version.name, safe='')}/versions/{version.version}"
+    return f"{_registry()}/#/models/{quote(model, safe='')}/versions/{number}"
 
 
 def _registry() -> str:
@@ -102,3 +239,5 @@ def _errors(source: str) -> Iterator[None]:
     except MlflowException as error:
         kind = NotFound if error.error_code == "RESOURCE_DOES_NOT_EXIST" else Unavailable
         raise kind(f"{source}: {error.message}") from error
+    except OSError as error:
+        raise Unavailable(f"{source}: {error}") from error
