@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -30,7 +31,7 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
         rows = connection.execute(query.limit(_MOST_LISTED)).all()
         seen = standing(connection, caller, [read_asset(row) for row in rows])
         count = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*below)).scalar_one()
-        pointing = _aliases(connection, sa.select(assets.c.id).where(affected, known))
+        pointing = current_aliases(connection, sa.select(assets.c.id).where(affected, known))
         reads = connection.execute(
             sa.select(audit.c.subject, audit.c.detail["organisation"].as_string().label("organisation"))
             .where(audit.c.action == "read", audit.c.asset.in_(sa.select(assets.c.id).where(affected, governs)))
@@ -52,7 +53,7 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
             for one, row in zip(seen, rows, strict=True)
         ],
         unlisted=count - len(rows),
-        aliases=pointing,
+        aliases=sorted(f"{row.organisation}/{row.name}@{row.alias}" for row in pointing),
         fetched_by=sorted({read.organisation for read in reads if read.organisation}),
         fetched_by_users=sorted({read.subject for read in reads if not read.organisation}),
     )
@@ -65,9 +66,9 @@ def family(asset: str) -> sa.ColumnElement[bool]:
     return assets.c.id.in_(sa.select(found.c.id)) & assets.c.state.not_in(UNACKNOWLEDGED) & assets.c.record.is_not(None)
 
 
-def _aliases(connection: sa.Connection, ids: sa.Select[Any]) -> list[str]:
+def current_aliases(connection: sa.Connection, ids: sa.Select[Any] | Sequence[str]) -> Sequence[sa.Row[Any]]:
+    """The rows of the aliases that point to these assets now."""
     later = aliases.alias()
     same = (later.c[name] == aliases.c[name] for name in ("organisation", "name", "alias"))
     is_current = ~aliases.c.removed & ~sa.exists().where(*same, later.c.at > aliases.c.at)
-    rows = connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current))
-    return sorted(f"{row.organisation}/{row.name}@{row.alias}" for row in rows)
+    return connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current)).all()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from itertools import chain
 
 import sqlalchemy as sa
@@ -13,10 +13,11 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Visibility
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Listed
-from polyshare.domain.manifest import LIST, Entry, is_pack
+from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, NotFound
 from polyshare.operations.access import find_content, note_reader
 from polyshare.operations.reading.fetch_asset import PARTS, locate
+from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket
 from polyshare.transport import tar
 
@@ -50,6 +51,24 @@ def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) ->
         with ports.catalogue.transaction() as connection:
             note_reader(connection, caller, row, ports.clock.now(), files=1, part=part)
     return key, file
+
+
+def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[tuple[Listed, str], None, None]:
+    """The files of a part by path, also those in packs, each with the key of its blob. Raises as `find_content`.
+
+    The asset can be revoked. If its files are shown, use `note_read` too.
+    """
+    with ports.catalogue.reading() as connection:
+        row = find_content(connection, caller, asset, ports.clock.now(), allow_revoked=True)
+        mine = sa.select(files).where(files.c.asset == row.id, files.c.part.in_(PARTS[part]))
+        blobs = {one.path: one for one in connection.execute(mine.order_by(files.c.position))}
+    if LIST not in blobs:
+        for one in blobs.values():
+            yield Listed(one.path, one.size, one.digest.removeprefix("sha256:"), one.parts_root), one.key
+        return
+    with opened_list(ports, blobs[LIST].key) as listing:
+        for file in listing:
+            yield file, blobs[file.path if file.pack is None else pack_path(file.pack)].key
 
 
 def archive(

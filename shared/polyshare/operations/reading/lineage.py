@@ -24,12 +24,14 @@ from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid
 from polyshare.operations.access import find
+from polyshare.operations.reading.overview import View
 from polyshare.operations.rule import BY_READER, NOT_ERASED, readable, reader, standing, ways_to_read
 
 MAX_PAGE = 100
 _FEW_NAMES = 500
 _MAX_DEPTH = 64
 _MAX_RELATIVES = 1000
+_EVERYTHING = View()
 
 
 def listing(
@@ -47,6 +49,7 @@ def listing(
     where: Sequence[str] = (),
     sort: str = "",
     show: Sequence[str] = (),
+    view: View = _EVERYTHING,
 ) -> Listing:
     """A page of the assets readable by the caller, newest first; erased ones only for their registrant.
 
@@ -82,27 +85,29 @@ def listing(
     by, _, direction = map(str.strip, sort.partition(":"))
     if direction not in ("", "asc", "desc") or (sort and cursor):
         raise Invalid("sort is NAME, NAME:desc or NAME:asc, without a cursor: only the first page is sorted")
-    if cursor:
-        wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
-    newest = [assets.c.created.desc(), assets.c.id.desc()]
+    newest = view.order()
     if by:
         number = search.number_of(by, dialect)
         wanted.append(number.is_not(None))
         newest.insert(0, number.asc() if direction == "asc" else number.desc())
+    wanted += view.conditions(wanted, is_readable)
+    if cursor:
+        wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
+    end = view.start + size + 1
     ways = [
-        sa.select(assets.c.id).where(way, *wanted, is_readable, is_listed).order_by(*newest).limit(size + 1).subquery()
+        sa.select(assets.c.id).where(way, *wanted, is_readable, is_listed).order_by(*newest).limit(end).subquery()
         for way in ways_to_read(caller, now)
     ]
     ids = sa.union(*(sa.select(way.c.id) for way in ways))
-    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*newest).limit(size + 1)
+    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*newest).limit(end)
     with ports.catalogue.reading() as connection:
-        rows = find_assets(connection, query)
+        rows = find_assets(connection, query.offset(view.start).limit(size + 1) if view.start else query)
         page = standing(connection, caller, rows[:size])
         models = _translated_models(connection, caller, page, now)
         names = [*(condition.name for condition in conditions), *([by] if by else []), *show]
         fields = search.shown(connection, page, names) if names else {}
     listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
-    return Listing(listed, _cursor(page[-1]) if len(rows) > size and not by else None)
+    return Listing(listed, _cursor(page[-1]) if len(rows) > size and not (by or view.by) else None)
 
 
 def _matches(ports: Ports, q: str) -> sa.ColumnElement[bool]:

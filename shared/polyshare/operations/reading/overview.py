@@ -1,0 +1,96 @@
+"""Lists for people: one row for each name, with its metrics, licence and aliases."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.api import Listed, Status
+from polyshare.catalogue.tables import assets, field_values
+from polyshare.context import Ports
+from polyshare.domain.assets import COMPLETE, State
+from polyshare.errors import Invalid
+from polyshare.operations.governance.impact import current_aliases
+from polyshare.operations.rule import NOT_ERASED, its_model, models
+
+Condition = sa.ColumnElement[bool]
+_METRIC = "metric_"
+_REVOKED = assets.c.revoked.is_not(None) | its_model(models.c.revoked.is_not(None))
+STATES: dict[str, Condition] = {
+    "usable": assets.c.state.in_(COMPLETE) & ~_REVOKED & NOT_ERASED,
+    "unfinished": assets.c.state.not_in((*COMPLETE, State.FAILED)),
+    "failed": assets.c.state == State.FAILED,
+    "revoked": _REVOKED,
+}
+ORDERS: dict[str, list[Any]] = {
+    "name": [assets.c.organisation, assets.c.name.nulls_last()],
+    "name:desc": [assets.c.organisation.desc(), assets.c.name.desc().nulls_last()],
+    "created:asc": [assets.c.created],
+}
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """Further choices for `lineage.listing`. Raises Invalid."""
+
+    per_name: bool = False  # only the newest matching version
+    translations: bool = True  # also those whose model the caller can read
+    state: str = ""  # of STATES
+    by: str = ""  # of ORDERS
+    start: int = 0  # rows to skip: sorted lists have no cursor
+
+    def __post_init__(self) -> None:
+        if self.state and self.state not in STATES:
+            raise Invalid(f"unknown state {self.state[:50]!r}; supported: {', '.join(STATES)}")
+
+    def order(self) -> list[Any]:
+        return [*ORDERS.get(self.by, ()), assets.c.created.desc(), assets.c.id.desc()]
+
+    def conditions(self, wanted: Sequence[Condition], is_readable: Condition) -> list[Condition]:
+        """The conditions to add to those of a search."""
+        found = [STATES[self.state]] if self.state else []
+        if self.per_name:
+            later = assets.alias("later")
+            same = later.c.organisation == assets.c.organisation, later.c.name == assets.c.name
+            matches = _meets(later, *wanted, *found, is_readable, NOT_ERASED)
+            newer = sa.select(later.c.id).where(*same, later.c.version > assets.c.version, matches).correlate(assets)
+            found.append(newer.limit(1).scalar_subquery().is_(None))
+        if not self.translations:
+            found.append(~its_model(_meets(models, is_readable)))
+        return found
+
+
+@dataclass(slots=True)
+class Summary:
+    """A metric is text if it is NaN, infinite or huge."""
+
+    metrics: dict[str, float | str] = field(default_factory=dict)
+    licence: str = ""
+    aliases: list[str] = field(default_factory=list)
+
+
+def summaries(ports: Ports, shown: Sequence[Listed | Status]) -> dict[str, Summary]:
+    """By id, of assets that a listing or `status` returned to the caller. Those of erased assets are empty."""
+    found = {one.id: Summary() for one in shown}
+    ids, column = [one.id for one in shown if not one.erased], field_values.c
+    named = column.name.startswith(_METRIC, autoescape=True) | column.name.in_(("licence", "license"))
+    with ports.catalogue.reading() as connection:
+        for row in connection.execute(sa.select(field_values).where(column.asset.in_(ids), named)):
+            if row.name.startswith(_METRIC):
+                found[row.asset].metrics[row.name.removeprefix(_METRIC)] = (
+                    row.text if row.number is None else row.number
+                )
+            else:
+                found[row.asset].licence = row.text
+        for row in sorted(current_aliases(connection, ids), key=lambda row: row.alias):
+            found[row.asset].aliases.append(row.alias)
+    return found
+
+
+def _meets(row: sa.FromClause, *conditions: Condition) -> Condition:
+    """Conditions on `assets`, for an alias of it: in the subquery, `assets` is that row."""
+    itself = sa.select(assets.c.id).where(assets.c.id == row.c.id, *conditions).correlate(row)
+    return itself.scalar_subquery().is_not(None)
