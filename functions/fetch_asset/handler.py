@@ -1,22 +1,15 @@
 """fetch_asset: an asset's document, which verifies it, and its files: singly, as an archive, or by signed URLs."""
 
-import asyncio
-import time
-from collections.abc import Callable
-
 from polyshare import api
 from polyshare.domain.assets import Kind, check_name
-from polyshare.errors import Conflict, Unavailable
-from polyshare.operations.reading.archive import proven_archive, translation_of
-from polyshare.operations.reading.content import open_content, open_file, read
+from polyshare.errors import Conflict
+from polyshare.operations.reading.archive import translation_of
+from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign
 from polyshare.transport import tar
-from polyshare.web.downloads import attachment, ranged
+from polyshare.web.downloads import file, proven
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Content, Route
-from polyshare.web.threads import in_thread
-
-_WAIT_SECONDS, _POLL_SECONDS = 10.0, 0.5
 
 
 def get(call: Call) -> Answer:
@@ -29,37 +22,14 @@ def urls(call: Call) -> Answer:
     return Answer(200, api.DownloadUrls(sign(call.ports, call.caller, call.path["ref"], call.body)))
 
 
-def file(call: Call) -> Answer:
-    """One file, or a range of it. The ETag is its SHA-256."""
-    path, part = call.path["path"], call.query.get("part", "main")
-    key, found = open_file(call.ports, call.caller, call.path["ref"], path, part)
-    headers = {**attachment(path.rpartition("/")[2]), "etag": f'"{found.sha256}"'}
-    return ranged(call, found.size, lambda start, size: read(call.ports, key, size, found.offset + start), headers)
-
-
 async def archive(call: Call) -> Answer:
     """A tar archive of the files and polyshare.json, which verifies them. 503 until they are on the ledger."""
-    return await _archive(call, lambda: call.path["ref"])
+    return await proven(call, lambda: call.path["ref"])
 
 
 async def onnx(call: Call) -> Answer:
     """The archive of a model's ONNX translation, with its certificate. 503 until it is on the ledger."""
-    return await _archive(call, lambda: translation_of(call.ports, call.caller, call.path["ref"]))
-
-
-async def _archive(call: Call, ref: Callable[[], str]) -> Answer:
-    """Waits a little, because a script downloads an asset before the ledger has it."""
-    end = time.monotonic() + call.number("wait", _WAIT_SECONDS, maximum=30)
-    while True:
-        try:
-            found, size, pieces = await in_thread(lambda: proven_archive(call.ports, call.caller, ref()))
-            break
-        except Unavailable:
-            if time.monotonic() >= end or call.ports.ending():
-                raise
-        await asyncio.sleep(_POLL_SECONDS)
-    name = f"{found.name}@{found.version}" if found.name else found.id
-    return Answer(200, Content(pieces, size, "application/x-tar", attachment(f"{name}.tar")))
+    return await proven(call, lambda: translation_of(call.ports, call.caller, call.path["ref"]))
 
 
 def triton(call: Call) -> Answer:

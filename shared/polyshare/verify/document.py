@@ -22,6 +22,7 @@ from polyshare.verify.signature import FIELD, signing_key, statement, training_r
 
 DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads
+_LIMITS = {"wall_seconds": "seconds", "memory_bytes": "memory", "disk_bytes": "disk", "cpus": "cpus", "gpus": "gpus"}
 LOCK = "lock"  # in that folder
 
 
@@ -161,6 +162,27 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
     hidden = (FIELD, DATA_REPORT) if document.result else (FIELD,)
     return found | {name.replace("_", " "): value for name, value in sorted(sealed.items()) if name not in hidden}
+
+
+def training_of(document: AssetDocument) -> dict[str, Any]:
+    """The fields of api.RegisterModel that repeat a model's training, except its source. Raises Invalid.
+
+    `inputs` has the dataset too, and None for an input that the document's reader can't read.
+    """
+    if document.kind != "model" or document.request is None:
+        raise Invalid(f"{document.id} was not trained here: only the training of such a model can be repeated")
+    request = document.request.request
+    relatives = {relative.address: relative for relative in document.lineage}
+    own = relatives[document.address]
+    parents = (relatives[address].id if address in relatives else None for address in own.parents)
+    return {
+        "inputs": dict(zip(own.roles, parents, strict=True)),
+        "image": request["environment"],
+        "parameters": request["parameters"],
+        "program": request["program"] or "train.py",
+        "gpu_type": request.get("gpu_type"),
+        **{_LIMITS[name]: int(value) for name, value in request["limits"].items() if name in _LIMITS},
+    }
 
 
 def data_report(document: AssetDocument) -> list[str]:

@@ -2,13 +2,47 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+import time
 from collections.abc import Callable, Iterator, Mapping
 from urllib.parse import quote
 
+from polyshare.api import AssetDocument
+from polyshare.errors import Unavailable
+from polyshare.operations.reading.archive import proven_archive
+from polyshare.operations.reading.content import open_file, read
 from polyshare.web.route import Answer, Call, Content
+from polyshare.web.threads import in_thread
 
 _BYTES = "application/octet-stream"
+_WAIT_SECONDS, _POLL_SECONDS = 10.0, 0.5
+
+
+def file(call: Call) -> Answer:
+    """One file, or a range of it. The ETag is its SHA-256."""
+    path, part = call.path["path"], call.query.get("part", "main")
+    key, found = open_file(call.ports, call.caller, call.path["ref"], path, part)
+    headers = {**attachment(path.rpartition("/")[2]), "etag": f'"{found.sha256}"'}
+    return ranged(call, found.size, lambda start, size: read(call.ports, key, size, found.offset + start), headers)
+
+
+def archive_name(found: AssetDocument) -> str:
+    return f"{found.name}@{found.version}" if found.name else found.id
+
+
+async def proven(call: Call, ref: Callable[[], str], name_of: Callable[[AssetDocument], str] = archive_name) -> Answer:
+    """An asset's archive. Waits a little, because a script downloads an asset before the ledger has it."""
+    end = time.monotonic() + call.number("wait", _WAIT_SECONDS, maximum=30)
+    while True:
+        try:
+            found, size, pieces = await in_thread(lambda: proven_archive(call.ports, call.caller, ref()))
+            break
+        except Unavailable:
+            if time.monotonic() >= end or call.ports.ending():
+                raise
+        await asyncio.sleep(_POLL_SECONDS)
+    return Answer(200, Content(pieces, size, "application/x-tar", attachment(f"{name_of(found)}.tar")))
 
 
 def attachment(name: str) -> dict[str, str]:

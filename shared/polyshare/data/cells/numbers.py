@@ -10,15 +10,11 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.cells import words
+from polyshare.data.cells import spelling, words
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
 from polyshare.data.table import Cells, Table, distinct, flags
 
-_NUMBER = (
-    r"^[-+]?(?:(?:\d+|[1-9]\d{0,2}(?:[G '’]\d{3})+|[1-9]\d?(?:[G]\d\d)+[G]\d{3})(?:[D]\d*)?|[D]\d+)(?:e[-+]?\d+)?$"
-)
-_BY_MARK = {mark: _NUMBER.replace("D", mark).replace("G", other) for mark, other in (".,", ",.")}
 _CURRENCY = r" ?(?:(?:us|r)?\$|[€£¥₹₽₩₺]|eur\b|usd\b|gbp\b|chf\b) ?"
 _UNIT = r"\d ?(?P<unit>%|[a-zμ°][a-zμ°/]{0,9})$"
 _LOOKS_LIKE = re.compile(
@@ -142,7 +138,7 @@ def _bare(values: Any, codes: np.ndarray) -> tuple[Any, str]:
 
 def _fits(values: Any) -> tuple[np.ndarray, np.ndarray]:
     """Which texts are numbers with a decimal point, and which with a decimal comma."""
-    point, comma = (flags(pc.match_substring_regex(values, pattern)) for pattern in _BY_MARK.values())
+    point, comma = (flags(pc.match_substring_regex(values, pattern)) for pattern in spelling.BY_MARK.values())
     return point, comma
 
 
