@@ -6,20 +6,8 @@ from polyshare import api
 from polyshare.web import pages
 from polyshare.web.function import Function
 from polyshare.web.pages import Page, Redirect
-from polyshare.web.route import Route
-from polyshare.web.site.browsing import (
-    asset,
-    compare,
-    file,
-    home,
-    http_reference,
-    onnx,
-    progress,
-    static,
-    try_model,
-    verify,
-)
-from polyshare.web.site.forms import act, add, add_dataset, start_training, train
+from polyshare.web.route import Content, Route
+from polyshare.web.site import assets, catalogue, datasets, files, fixed, settings, training
 from polyshare.web.site.sessions import (
     begin_session,
     invitation,
@@ -32,28 +20,34 @@ from polyshare.web.site.sessions import (
 )
 from polyshare.web.uploads import confirm_upload, upload_urls
 
-_PAGE = {200: Page}
+_PAGE, _BYTES = {200: Page}, {200: Content}
+_REGISTERED: dict[int, type] = {201: api.Registered, 202: api.Uploading}
 
 function = Function(
     "page",
     [
-        Route("GET", "/", home, _PAGE, auth="anyone", query=("q", "kind", "cursor")),
-        Route("GET", "/assets/{ref}", asset, _PAGE, auth="anyone"),
-        Route("GET", "/assets/{ref}/progress", progress, _PAGE, auth="anyone"),
-        Route("GET", "/assets/{ref}/file", file, {200: pages.File}, auth="anyone", query=("path",)),
-        Route("GET", "/assets/{ref}/try", try_model, _PAGE, auth="anyone"),
-        Route("GET", "/assets/{ref}/onnx", onnx, {200: pages.File}, auth="anyone"),
-        Route("POST", "/assets/{ref}/{action}", act, {303: Redirect}, body=dict[str, str]),
-        Route("GET", "/compare", compare, _PAGE, auth="anyone", query=("refs",)),
-        Route("GET", "/verify", verify, {200: pages.File}, auth="anyone"),
-        Route("GET", "/reference", http_reference, _PAGE, auth="anyone"),
-        Route("GET", "/train", train, _PAGE, query=("dataset", "like")),
-        Route("POST", "/train", start_training, {303: Redirect}, body=dict[str, str]),
-        Route("GET", "/add", add, _PAGE),
-        Route("POST", "/datasets", add_dataset, {201: api.Registered, 202: api.Uploading}, body=api.RegisterDataset),
+        Route("GET", "/", catalogue.home, _PAGE, auth="anyone", query=catalogue.QUERY),
+        Route("GET", "/compare", catalogue.compare, _PAGE, auth="anyone", query=("refs",)),
+        Route("POST", "/compare", catalogue.choose, {303: Redirect}, body=dict[str, str | list[str]], auth="anyone"),
+        Route("GET", "/assets/{ref}", assets.asset, _PAGE, auth="anyone", query=assets.QUERY),
+        Route("GET", "/assets/{ref}/progress", assets.progress, _PAGE, auth="anyone"),
+        Route("GET", "/assets/{ref}/file", files.file, {200: pages.File}, auth="anyone", query=("path",)),
+        Route("GET", "/assets/{ref}/files/{path:path}", files.download, _BYTES, auth="anyone", query=("part",)),
+        Route("GET", "/assets/{ref}/archive.tar", files.archive, _BYTES, auth="anyone", query=("wait",)),
+        Route("GET", "/assets/{ref}/try", files.try_model, _PAGE, auth="anyone"),
+        Route("GET", "/assets/{ref}/onnx", files.onnx, {200: pages.File}, auth="anyone"),
+        Route("GET", "/assets/{ref}/impact", settings.impact, _PAGE),
+        Route("POST", "/assets/{ref}/{action}", settings.act, {303: Redirect}, body=dict[str, str]),
+        Route("GET", "/verify", fixed.verify, {200: pages.File}, auth="anyone"),
+        Route("GET", "/reference", fixed.http_reference, _PAGE, auth="anyone"),
+        Route("GET", "/train", training.train, _PAGE, query=("dataset", "like")),
+        Route("POST", "/train", training.start_training, {303: Redirect}, body=dict[str, str]),
+        Route("GET", "/add", datasets.add, _PAGE),
+        Route("POST", "/left-out", datasets.left_out, {200: api.Paths}, body=api.Paths),
+        Route("POST", "/datasets", datasets.add_dataset, _REGISTERED, body=api.RegisterDataset),
         Route("POST", "/datasets/{id}/urls", upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),
-        Route("POST", "/datasets/{id}/confirm", confirm_upload, {201: api.Registered, 202: api.Uploading}),
-        Route("GET", "/static/{name}", static, {200: pages.File}, auth="anyone"),
+        Route("POST", "/datasets/{id}/confirm", confirm_upload, _REGISTERED),
+        Route("GET", "/static/{name}", fixed.static, {200: pages.File}, auth="anyone"),
         Route("POST", "/sign-in", offer_link, {200: api.SignInCode}, body=api.AskSignInCode),
         Route("GET", "/invitation", invitation, {200: api.Invitation}, auth="anyone"),
         Route("POST", "/join", join, {200: api.Joined}, body=api.SignInCode, auth="anyone"),

@@ -5,8 +5,10 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import tarfile
 import time
 from collections.abc import Iterator
+from pathlib import Path
 from urllib.parse import urljoin
 
 import pytest
@@ -60,13 +62,35 @@ def page(machine: Machine, browser: Browser) -> Iterator[Page]:
 
 
 def check_accessible(page: Page) -> None:
+    """Also on a phone in dark mode, which must need no sideways scrolling."""
     page.evaluate((ROOT / "node_modules/axe-core/axe.min.js").read_text())
-    found = page.evaluate("axe.run({ resultTypes: ['violations'] })")["violations"]
-    assert not found, json.dumps([(one["id"], one["nodes"][0]["html"]) for one in found], indent=1)
+    for width, scheme in ((375, "dark"), (1100, "light")):
+        page.set_viewport_size({"width": width, "height": 800})
+        page.emulate_media(color_scheme=scheme)  # type: ignore[arg-type]
+        found = page.evaluate("axe.run({ resultTypes: ['violations'] })")["violations"]
+        assert not found, json.dumps([(one["id"], one["nodes"][0]["html"]) for one in found], indent=1)
+        assert page.evaluate("document.documentElement.scrollWidth") <= width
 
 
-def open_asset(machine: Machine, page: Page, ref: str) -> None:
-    page.goto(urljoin(page.url, f"/page/assets/{machine.json('status', ref, expect=None)['id']}"))
+def open_asset(page: Page, ref: str) -> None:
+    page.goto(urljoin(page.url, f"/page/assets/{ref}"))
+
+
+def open_tab(page: Page, name: str) -> None:
+    link = page.get_by_label("Sections").get_by_role("link", name=name)
+    link.click()
+    expect(link).to_have_attribute("aria-current", "page")
+    page.wait_for_load_state()
+
+
+def drop(page: Page, *paths: Path) -> None:
+    """Drag files and folders from the desktop to the form."""
+    box = page.locator(".drop").bounding_box()
+    assert box is not None
+    data = {"items": [], "files": list(map(str, paths)), "dragOperationsMask": 1}
+    session = page.context.new_cdp_session(page)
+    for step in ("dragEnter", "dragOver", "drop"):
+        session.send("Input.dispatchDragEvent", {"type": step, "x": box["x"] + 9, "y": box["y"] + 9, "data": data})
 
 
 def test_empty_registry_says_what_to_do(page: Page) -> None:
@@ -81,7 +105,7 @@ def test_dataset_is_registered_searched_shared_and_revoked(machine: Machine, pag
     (folder / "README.md").write_text(f"# Flowers\n\n{HOSTILE}\n\n[link](javascript:alert(1))")
     page.get_by_role("link", name="Add a dataset").click()
     check_accessible(page)
-    page.locator("input[type=file]").set_input_files(folder)
+    page.get_by_label("choose a folder").set_input_files(folder)
     page.get_by_label("Name").fill("flowers")
     page.get_by_role("button", name="Register").click()
     expect(page.get_by_role("heading", name="local/flowers@1")).to_be_visible()
@@ -99,13 +123,42 @@ def test_dataset_is_registered_searched_shared_and_revoked(machine: Machine, pag
     search.fill("nothing")
     expect(page.get_by_role("link", name="local/flowers@1")).to_have_count(0)
 
-    open_asset(machine, page, "local/flowers")
+    open_asset(page, "local/flowers")
+    open_tab(page, "Settings")
     page.get_by_label("Share with the organisation").fill("partner")
-    page.get_by_role("button", name="Share").click()
+    page.get_by_role("button", name="Share", exact=True).click()
     expect(page.get_by_text("Shared with partner")).to_be_visible()
-    page.get_by_label("Revoke for good").fill("the labels are wrong")
-    page.get_by_role("button", name="Revoke").click()
+    check_accessible(page)
+    page.get_by_role("link", name="Revoke").click()
+    page.get_by_label("Reason").fill("the labels are wrong")
+    page.get_by_label("Reason").press("Enter")
+    check_accessible(page)
+    assert not machine.json("status", "local/flowers@1")["revoked"]
+    page.get_by_label("I understand").check()
+    page.get_by_role("button", name="Revoke for good").click()
     expect(page.get_by_text("Revoked: the labels are wrong")).to_be_visible()
+
+
+def test_dropped_folders_keep_their_names_and_download_with_proof(machine: Machine, page: Page) -> None:
+    folder, kept = machine.home / "split", ["test/a.csv", "train/a.csv", "train/x.zarr/.zarray"]
+    for path in (*kept, "train/.env", "polyshare.json"):
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_text(f"x,y\n1,{len(path)}\n")
+    page.get_by_role("link", name="Add a dataset").click()
+    page.wait_for_load_state()
+    for dropped in ([folder], [folder / "train", folder / "test"]):
+        drop(page, *dropped)
+        left_out = "polyshare.json\ntrain/.env" if dropped == [folder] else "train/.env"
+        expect(page.locator("#chosen pre")).to_have_text(["\n".join(kept), left_out])
+    page.get_by_label("Name").fill("split")
+    page.get_by_role("button", name="Register").click()
+    open_tab(page, "Files")
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Download with proof").click()
+    with tarfile.open(download.value.path()) as archive:
+        assert archive.getnames() == [*kept, "polyshare.json"]
+        archive.extractall(machine.home / "unpacked", filter="data")
+    assert machine.polyshare("verify", "unpacked").stdout.startswith("VERIFIED")
 
 
 def test_hostile_names_and_metadata_run_nothing(machine: Machine, page: Page) -> None:
@@ -113,11 +166,11 @@ def test_hostile_names_and_metadata_run_nothing(machine: Machine, page: Page) ->
     folder.mkdir()
     (folder / "&lt;img src=x onerror='alert(1)'&gt;.csv").write_text(f"{HOSTILE},y\n1,2\n")
     machine.polyshare("dataset", "add", "hostile", "--name", "h" * 64, "--meta", f"licence={HOSTILE}")
-    open_asset(machine, page, f"local/{'h' * 64}")
+    open_asset(page, f"local/{'h' * 64}")
     expect(page.get_by_text("onerror").first).to_be_visible()
     assert page.title() != "owned"
-    page.set_viewport_size({"width": 360, "height": 700})
-    assert page.evaluate("document.documentElement.scrollWidth <= 360"), "a phone needs no sideways scrolling"
+    check_accessible(page)
+    open_tab(page, "Files")
 
 
 def test_strangers_see_only_public_assets(machine: Machine, browser: Browser) -> None:
@@ -127,7 +180,7 @@ def test_strangers_see_only_public_assets(machine: Machine, browser: Browser) ->
         page = context.new_page()
         page.goto(machine.state["url"].format(function="page"))
         expect(page.get_by_role("link", name="secret")).to_have_count(0)
-        open_asset(machine, page, "local/secret")
+        open_asset(page, "local/secret")
         expect(page.get_by_role("heading")).to_have_text("That did not work")
         check_accessible(page)
 
@@ -147,6 +200,8 @@ def test_files_are_verified_in_the_browser(machine: Machine, page: Page) -> None
     expect(page.get_by_text("local/checked@1")).to_be_visible()
     expect(page.locator("#verdict")).to_have_text("VERIFIED")
     check_accessible(page)
+    page.emulate_media(color_scheme="dark")
+    assert page.evaluate("getComputedStyle(document.body).color") == "rgb(255, 255, 255)"
     shutil.copytree(machine.home / "checked", machine.home / "linked", ignore=shutil.ignore_patterns("a.csv"))
     (machine.home / "forged.csv").write_text("forged")
     (machine.home / "linked/a.csv").symlink_to(machine.home / "forged.csv")
@@ -158,7 +213,7 @@ def test_files_are_verified_in_the_browser(machine: Machine, page: Page) -> None
 
 def test_model_is_trained_watched_tried_and_compared(machine: Machine, page: Page) -> None:
     machine.polyshare("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")
-    open_asset(machine, page, "local/digits")
+    open_asset(page, "local/digits")
     page.get_by_role("link", name="Train a model on it").click()
     check_accessible(page)
     page.get_by_label("Name of the model").fill("forest")
@@ -168,8 +223,13 @@ def test_model_is_trained_watched_tried_and_compared(machine: Machine, page: Pag
     expect(page.get_by_role("link", name="Train again with changes")).to_be_visible()
     machine.polyshare("status", "local/forest", "--follow")
     machine.polyshare("translate", "local/forest", "--wait")
-    page.reload()
+    open_tab(page, "ONNX")
     check_accessible(page)
+    open_tab(page, "Training")
+    check_accessible(page)
+    counts = list(map(int, page.locator(".confusion tbody td").all_inner_texts()))
+    assert (len(counts), sum(counts)) == (100, 450)
+    expect(page.locator(".metrics dd").first).to_have_text(f"{sum(counts[::11]) / 450:.4g}")
     page.get_by_role("link", name="Try it in this browser").click()
     page.get_by_role("button", name="An example of the data").click()
     expect(page.get_by_role("status")).to_contain_text("answered in")
@@ -183,7 +243,7 @@ def test_failed_training_shows_why(machine: Machine, page: Page) -> None:
     machine.polyshare("dataset", "add", "few.csv", "--name", "few")
     own = ("--image", "uv:sklearn", "--source", "code", "--program", "train.py")
     machine.polyshare("model", "add", "--dataset", "local/few", *own, "--name", "broken", "--follow", expect=1)
-    open_asset(machine, page, "local/broken")
+    open_asset(page, "local/broken")
     expect(page.get_by_role("main")).to_contain_text("the coffee is cold")
 
 
@@ -191,13 +251,14 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     rows = parcels()
     (machine.home / "parcels.csv").write_bytes(from_german_excel(rows))
     machine.polyshare("dataset", "add", "parcels.csv", "--name", "parcels")
-    open_asset(machine, page, "local/parcels")
+    open_asset(page, "local/parcels")
     expect(page.get_by_role("columnheader", name="weight")).to_be_visible()
     machine.polyshare(
         "model", "add", "--dataset", "local/parcels", "--image", "uv:sklearn", "--name", "late", "--follow"
     )
     machine.polyshare("translate", "local/late", "--wait")
-    open_asset(machine, page, "local/late")
+    open_asset(page, "local/late")
+    open_tab(page, "Training")
     expect(page.get_by_role("definition").filter(has_text="classification with 2 classes")).to_be_visible()
     check_accessible(page)
     page.get_by_role("link", name="Try it in this browser").click()
@@ -208,6 +269,14 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     (machine.home / "row.csv").write_text(text([[*rows[0][:3], "", ""]]))
     probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
-    page.get_by_label("price").press_sequentially("1e")
-    page.get_by_role("button", name="Run").click()
-    expect(page.get_by_role("status")).to_have_text("price is not a number.")
+    expect(page.get_by_role("status")).to_contain_text("price is empty")
+    for typed, message in (("1e", "price is not a number."), ("1,234", "Write 1.234 or 1234.")):
+        page.get_by_label("price").fill(typed)
+        page.get_by_role("button", name="Run").click()
+        expect(page.get_by_role("status")).to_contain_text(message)
+    page.get_by_label("price").fill("")
+    page.get_by_label("weight").clear()
+    page.get_by_label("weight").press_sequentially("0,5\n")
+    (machine.home / "row.csv").write_text(text([[*rows[0][:2], "0,5", "", ""]]))
+    probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
+    expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")

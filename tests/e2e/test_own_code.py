@@ -62,7 +62,7 @@ def test_packages_are_installed_recorded_and_repeated(
         client.fetch(first, code.parent / "source", part="source")
         token = {"authorization": f"Bearer {client.profile.token}"}
         page = client.profile.url.format(function="page")
-        assert "model add --like" in httpx.get(f"{page}/train?like={first}", headers=token).text
+        assert 'name="input-python-packages"' in httpx.get(f"{page}/train?like={first}", headers=token).text
     assert (code.parent / "source/requirements.txt").read_text() == text.replace("me:s3@cret@", "")
 
 

@@ -103,15 +103,18 @@ DOORS = {
     "mlaas POST /contract/{type}": Door("standing", NAMED, {"id": "<id>"}),
     "mlaas GET /contract/{type}/{address}": Door("warned", NAMED),
     "mlaas POST /contract/{address}/verify": Door("warned", NAMED, query={"res_hash": "<root>"}),
-    "page GET /": Door("listed", shows="<id>"),
-    "page GET /assets/{ref}": Door("warned", shows="<sha256>"),
+    "page GET /": Door("listed", query={"versions": "all"}, shows="<id>"),
+    "page GET /assets/{ref}": Door("warned", query={"tab": "files"}, shows="<sha256>"),
+    "page GET /assets/{ref}/files/{path:path}": Door("use"),
+    "page GET /assets/{ref}/archive.tar": Door("use", query={"wait": "0"}),
+    "page GET /assets/{ref}/impact": Door("govern"),
     "page GET /assets/{ref}/progress": Door("standing"),
     "page GET /assets/{ref}/file": Door("warned", (DATASET, IMPORTED), query={"path": "in/a.png"}),
     "page GET /assets/{ref}/try": Door("use", (DATASET, *ONNX)),
     "page GET /assets/{ref}/onnx": Door("use", (DATASET, *ONNX)),
     "page POST /assets/{ref}/{action}": Door("govern", body="reason=backdoor", path={"action": "revoke"}),
-    "page GET /compare": Door("warned", query={"refs": "<id>"}),
-    "page GET /train": Door("warned", query={"like": "<id>"}),
+    "page GET /compare": Door("warned", query={"refs": "<id>,<id>"}),
+    "page GET /train": Door("warned", (MODEL,), query={"like": "<id>"}, needs=publishes),
     "page POST /train": Door("use", (DATASET,), f"dataset=<id>&{urlencode({'image': IMAGE})}", needs=publishes),
     "prove GET /{ref}": Door("standing"),
     "query_status GET /{ref}": Door("standing"),
@@ -181,6 +184,8 @@ hf GET /api/{kind}/{org}/{name}/xet-write-token/{revision}
 page GET /verify
 page GET /reference
 page GET /add
+page POST /left-out
+page POST /compare
 page GET /static/{name}
 page POST /sign-in
 page GET /invitation

@@ -1,4 +1,4 @@
-"""The function page: signing in and joining."""
+"""The function page: signing in, joining, and choosing files."""
 
 from __future__ import annotations
 
@@ -14,6 +14,10 @@ from polyshare.api.common import Request
 class AskSignInCode(Request):
     invitation: bool = False
     """Whether it is for a colleague: such a code is valid for a week."""
+
+
+class Paths(Request):
+    paths: list[str]
 
 
 class SignInCode(Struct):

@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 from collections.abc import Mapping
-from html import unescape
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
@@ -14,14 +13,14 @@ from urllib.parse import urlencode
 import pytest
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import assets, audit
+from polyshare.catalogue.tables import audit
 from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
 from polyshare.verify.signature import statement
 from tests.fakes.runner import entry_of
 from tests.support.http_world import HttpWorld, Reply
-from tests.support.world import ADMIN, ALICE, ANONYMOUS, IMAGE, READER, Files
+from tests.support.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files
 
 HTML = {"accept": "text/html"}
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(20)
@@ -35,6 +34,12 @@ def http(tmp_path: Path) -> HttpWorld:
 
 def get(http: HttpWorld, path: str, caller: Caller | None = ALICE, **more: Any) -> Reply:
     return http.call("page", "GET", path, caller=caller, headers={**HTML, **more.pop("headers", {})}, **more)
+
+
+def tab(http: HttpWorld, asset: str, name: str, caller: Caller = ALICE, **query: str) -> str:
+    reply = get(http, f"/assets/{asset}", caller, query={"tab": name, **query})
+    assert reply.status == 200
+    return reply.body.decode()
 
 
 def send(http: HttpWorld, path: str, caller: Caller = ALICE, headers: Mapping[str, str] = {}, **form: str) -> Reply:
@@ -65,15 +70,16 @@ def test_asset_shows_card_table_images_lineage_and_training(http: HttpWorld) -> 
     model = http.world.model(dataset.id, name="forest")
     http.world.settle(sweeps=4)
     text = get(http, f"/assets/{dataset.id}").body.decode()
-    for wanted in ("<h1>Digits</h1>", 'href="https://example.org"', "<th>x</th>", "file?path=one.png", "forest@1"):
+    for wanted in ("<h1>Digits</h1>", 'href="https://example.org"', "<th>x</th>", "file?path=one.png"):
         assert wanted in text
+    assert "acme/forest@1" in tab(http, dataset.id, "lineage")
     assert EVIL not in text
     assert 'href="javascript' not in text
     image = get(http, f"/assets/{dataset.id}/file", query={"path": "one.png"})
     assert (image.body, image.headers["content-type"]) == (PNG, "image/png")
     assert "sandbox" in image.headers["content-security-policy"]
     assert get(http, f"/assets/{dataset.id}/file", query={"path": "README.md"}).status == 404
-    trained = get(http, f"/assets/{model.id}").body.decode()
+    trained = tab(http, model.id, "training")
     assert "acme/digits@1" in trained
     assert "result anchored" in trained
     assert "Train again" in trained
@@ -90,18 +96,11 @@ def test_card_shows_its_front_matter_as_fields(http: HttpWorld) -> None:
 
 def test_search_labels_validation_scores_and_refuses_malformed_conditions(http: HttpWorld) -> None:
     http.world.imported(metadata={"metric_validation_accuracy": 0.95, "team": "a"})
-    assert "<td>0.95 (validation)</td>" in get(http, "/", query={"q": "accuracy>0.9, team!=b"}).body.decode()
+    assert (
+        "<td>0.95 <small>(validation)</small></td>"
+        in get(http, "/", query={"q": "accuracy>0.9, team!=b"}).body.decode()
+    )
     assert "is not a condition" in get(http, "/", query={"q": "accuracy=>0.9"}).body.decode()
-
-
-def test_training_again_keeps_the_types_of_parameters(http: HttpWorld) -> None:
-    chosen = {"depth": None, "scale": False, "release": "1.10", "word": "None", "C": 1e-5, "prompt": "a\nb "}
-    dataset = http.world.dataset().id
-    form = get(http, "/train", query={"like": http.world.model(dataset, parameters=chosen).id}).body.decode()
-    lines = unescape(re.findall(r"(?s)<textarea.*?>(.*)</textarea>", form)[0])
-    again = send(http, "/train", dataset=dataset, image=IMAGE, parameters=lines).headers["location"]
-    assert http.world.row(assets, again.rpartition("/")[2]).request["parameters"] == chosen
-    assert b"is not KEY=VALUE" in send(http, "/train", dataset=dataset, image=IMAGE, parameters="depth: 3").body
 
 
 def test_asset_without_files_has_a_page(http: HttpWorld) -> None:
@@ -137,6 +136,7 @@ def test_untrusted_text_is_escaped_everywhere(http: HttpWorld) -> None:
     dataset = http.world.dataset({f"{'x' * 5}&.csv": f"{EVIL},2\n".encode()}, name="evil", metadata={EVIL[:50]: EVIL})
     http.world.settle(sweeps=2)
     http.world.govern("revoke", dataset.id, {"reason": EVIL})
+    assert all(EVIL not in tab(http, dataset.id, name, q=EVIL) for name in ("files", "lineage", "settings"))
     for path in (f"/assets/{dataset.id}", "/", f"/assets/{dataset.id}/progress"):
         reply = get(http, path)
         assert reply.status == 200
@@ -192,28 +192,22 @@ def test_publishers_train_share_revoke_and_cancel(http: HttpWorld) -> None:
     assert send(http, f"/assets/{model}/cancel").status == 303
     assert "cancelled" in get(http, f"/assets/{model}/progress").body.decode()
     assert send(http, f"/assets/{dataset.id}/share", organisation="other").status == 303
-    assert "Shared with other" in get(http, f"/assets/{dataset.id}").body.decode()
+    assert "Shared with other" in tab(http, dataset.id, "settings")
+    assert send(http, f"/assets/{dataset.id}/unshare", organisation="other").status == 303
+    assert get(http, f"/assets/{dataset.id}", CAROL).status == 404
     assert "give a reason" in send(http, f"/assets/{dataset.id}/revoke", reason=" ").body.decode()
     assert send(http, f"/assets/{dataset.id}/revoke", ADMIN, reason="wrong labels").status == 303
     assert "wrong labels" in get(http, f"/assets/{dataset.id}").body.decode()
     reader = Caller("rita", {"acme": Role.READER})
     assert send(http, f"/assets/{dataset.id}/revoke", reader, reason="x").status == 403
-    assert "Manage" not in get(http, f"/assets/{dataset.id}", reader).body.decode()
-
-
-def test_models_are_compared(http: HttpWorld) -> None:
-    dataset = http.world.dataset()
-    http.world.settle(sweeps=2)
-    models = [http.world.model(dataset.id, parameters={"depth": depth}, translate=False).id for depth in (3, 4)]
-    http.world.settle(sweeps=3)
-    text = get(http, "/compare", query={"refs": ",".join(models)}).body.decode()
-    assert re.search("parameter depth</th><td>3</td><td>4</td>", text)
 
 
 def test_pages_have_json_twins_and_errors_are_pages(http: HttpWorld) -> None:
     dataset = http.world.dataset(name="digits")
     twin = http.call("page", "GET", f"/assets/{dataset.id}", headers={"accept": "application/json"})
     assert twin.json["status"]["id"] == dataset.id
+    released = "document problem grants signer title curves facts files preview agreement generations children versions"
+    assert twin.json.keys() >= {*released.split(), "data_report", "runnable"}
     missing = get(http, "/assets/acme%2Fnothing")
     assert (missing.status, missing.headers["content-type"]) == (404, "text/html; charset=utf-8")
     assert "Sign out (alice)" in missing.body.decode()

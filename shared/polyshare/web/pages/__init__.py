@@ -7,19 +7,20 @@ hosts, and work without JavaScript.
 from __future__ import annotations
 
 import mimetypes
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from importlib.resources import files
 from typing import Any
+from urllib.parse import quote
 
 import msgspec
 from starlette.requests import Request, cookie_parser
 from starlette.responses import Response
 
-from polyshare.domain.assets import ANONYMOUS
-from polyshare.errors import NotFound, PolyshareError, Unauthenticated
+from polyshare.domain.assets import ANONYMOUS, Caller, Role
+from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
+from polyshare.web.pages import formats
 
 COOKIE, SECRET = "polyshare", "polyshare-sign-in"
 
@@ -62,6 +63,26 @@ def cookie(headers: Mapping[str, str], name: str) -> str:
     return cookie_parser(headers.get("cookie", "")).get(name, "")
 
 
+def wants_json(headers: Mapping[str, str]) -> bool:
+    accepted = headers.get("accept", "")
+    return "application/json" in accepted and "text/html" not in accepted
+
+
+def path_of(ref: str) -> str:
+    """The path of an asset's page, for a Redirect."""
+    return "/assets/" + quote(ref, safe="")
+
+
+def publishes(caller: Caller) -> list[str]:
+    """The organisations for which the caller can register assets."""
+    return [name for name, role in caller.organisations.items() if role >= Role.PUBLISHER]
+
+
+def check_publisher(caller: Caller) -> None:
+    if not publishes(caller):
+        raise Forbidden("this needs the role publisher: ask an admin of your organisation for it")
+
+
 def respond(request: Request, answer: Page | Redirect | File, status: int) -> Response:
     """`request.state` has the caller, and whether people can sign in with the registry's issuer."""
     root = request.scope.get("root_path", "")
@@ -79,10 +100,10 @@ def respond(request: Request, answer: Page | Redirect | File, status: int) -> Re
                 kept = {"path": root or "/", "secure": secure, "httponly": True, "max_age": age}
                 response.set_cookie(name, value, samesite="lax", **kept)  # type: ignore[arg-type]
         return _secured(response)
-    accepted = request.headers.get("accept", "")
-    if "application/json" in accepted and "text/html" not in accepted:
+    if wants_json(request.headers):
         return _secured(Response(msgspec.json.encode(answer.values), status, media_type="application/json"))
-    who = {"caller": getattr(request.state, "caller", ANONYMOUS), "issuer": getattr(request.state, "issuer", False)}
+    caller = getattr(request.state, "caller", ANONYMOUS)
+    who = {"caller": caller, "publishes": publishes(caller), "issuer": getattr(request.state, "issuer", False)}
     html = _templates().get_template(answer.template).render(root=root, **who, **answer.values)
     wasm = " 'wasm-unsafe-eval'" if answer.runs_models else ""
     policy = (
@@ -138,23 +159,6 @@ def _templates() -> Any:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    found.filters |= {"size": size, "date": date, "reference": reference}
+    for name in ("size", "date", "rounded", "headlines", "reference", "label"):
+        found.filters[name] = getattr(formats, name)
     return found
-
-
-def size(count: float) -> str:
-    """1,234 bytes → 1.2 kB."""
-    for unit in ("bytes", "kB", "MB", "GB"):
-        if count < 1000:
-            return f"{count:.3g} {unit}" if unit != "bytes" else f"{count:.0f} bytes"
-        count /= 1000
-    return f"{count:.3g} TB"
-
-
-def date(at: float | None) -> str:
-    return "" if at is None else time.strftime("%Y-%m-%d %H:%M", time.gmtime(at))
-
-
-def reference(asset: Any) -> str:
-    """`org/name@version`, or the UUID of an asset without a name."""
-    return f"{asset.organisation}/{asset.name}@{asset.version}" if asset.name else str(asset.id)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -11,13 +11,16 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.context import Ports
+from polyshare.data.cells.spelling import BY_MARK
+from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.translation.certificate import Feature, decode
 from polyshare.verify.document import files_of
-from polyshare.web.pages import size, tables, views
+from polyshare.web.pages import tables, views
+from polyshare.web.pages.formats import size
 
 LARGEST_MODEL = 64 * 1024 * 1024  # bytes
 _CERTIFICATE = 16 * 1024 * 1024
@@ -31,6 +34,12 @@ class Trial:
     rows: Sequence[Sequence[float | None]]
     classes: Sequence[str | float]
     refuses_nan: bool
+    numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
+
+
+class _Stated(msgspec.Struct):
+    classes: list[str | float] = []
+    id2label: dict[int, str] = {}  # of transformers
 
 
 def model_of(document: AssetDocument) -> str | None:
@@ -52,7 +61,18 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
             certificate = decode(read_file(ports, caller, document.id, "certificate.json", limit=_CERTIFICATE))
             rules, encoding = certificate.rules(), certificate.inputs.encoding
     examples = _examples(ports, caller, document, rules)
-    return Trial(encoding or examples.encoding, examples.x, rules.get("classes", ()), rules.get("refuses_nan", False))
+    classes = rules.get("classes") or _stated_classes(ports, caller, document)
+    return Trial(encoding or examples.encoding, examples.x, classes, rules.get("refuses_nan", False), BY_MARK)
+
+
+def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:
+    """The classes beside an imported ONNX file."""
+    for path in ("signature.json", "config.json"):
+        with suppress(NotFound, msgspec.MsgspecError, ValueError, RecursionError):
+            stated = decoding.decode(read_file(ports, caller, document.id, path, limit=_CERTIFICATE), _Stated)
+            if found := stated.classes or [stated.id2label[index] for index in sorted(stated.id2label)]:
+                return found
+    return ()
 
 
 def _examples(ports: Ports, caller: Caller, document: AssetDocument, rules: dict[str, Any]) -> tables.Excerpt:

@@ -1,4 +1,4 @@
-"""What the pages show of an asset: its card, previews of its files, lineage by generation, and curves of metrics."""
+"""What the pages show of an asset: its card, previews of its files, lineage by generation, and its certificate."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.listing import Listing
 from polyshare.domain.manifest import LIST
-from polyshare.domain.training_log import read_metrics
+from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, NotFound
 from polyshare.operations.reading.fetch_asset import read_file
-from polyshare.verify.document import files_of, signed_by
-from polyshare.verify.signature import fingerprint
+from polyshare.operations.registration.declare import DERIVED
+from polyshare.verify.document import facts, files_of, signed_by
+from polyshare.verify.signature import FIELD, fingerprint
 from polyshare.web.pages.card import card_html
 from polyshare.web.pages.tables import Excerpt, excerpt
 
 IMAGES = {"png": "image/png", "jpg": "image/jpeg", "jpeg": "image/jpeg", "gif": "image/gif", "webp": "image/webp"}
 SOUNDS = {"wav": "audio/wav", "mp3": "audio/mpeg", "ogg": "audio/ogg", "flac": "audio/flac"}
 LARGEST_SHOWN = 5 * 1024 * 1024  # bytes of an image or a sound
-_LOG, _LIST = 2 * 1024 * 1024, 1024 * 1024  # bytes that are read
+_LIST = 1024 * 1024  # bytes that are read
 _MEDIA = 8
-_WIDTH, _HEIGHT = 600, 160
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,17 +38,6 @@ class Preview:
     table: Excerpt | None
     images: Sequence[str]  # paths
     sounds: Sequence[str]
-
-
-@dataclass(frozen=True, slots=True)
-class Curve:
-    """A metric over the steps of a training, as the points of an SVG line."""
-
-    name: str
-    points: str
-    first: float
-    last: float
-    non_finite: int  # steps with NaN or infinity, which have no point
 
 
 def preview(ports: Ports, caller: Caller, document: AssetDocument) -> Preview:
@@ -71,6 +60,14 @@ def sizes(ports: Ports, caller: Caller, document: AssetDocument) -> dict[str, in
     return listed
 
 
+def described(document: AssetDocument) -> dict[str, Any]:
+    """`facts`, and the metadata that the registrant of a trained model set."""
+    found = facts(document)
+    stated = Metadata.from_json(document.metadata).values() if document.kind == "model" else {}
+    own = {name.replace("_", " "): value for name, value in sorted(stated.items()) if name not in (*DERIVED, FIELD)}
+    return found | {name: value for name, value in own.items() if name not in found}
+
+
 def media_type(path: str) -> str:
     """The type of an image or sound. Raises NotFound for other files, which are not shown."""
     found = (IMAGES | SOUNDS).get(_ending(path))
@@ -89,25 +86,6 @@ def generations(family: Sequence[Relative], address: str) -> list[list[Relative]
         level = [one for one in dict.fromkeys(level) if one not in seen]
         seen.update(level)
     return [one for one in reversed(found) if one]
-
-
-def curves(ports: Ports, caller: Caller, asset: str, log: str, *, finished: bool) -> list[Curve]:
-    """The metrics in a training's log, each with its own scale."""
-    if finished:
-        try:
-            log = read_file(ports, caller, asset, "run.log", part="report", limit=_LOG).decode("utf-8", "replace")
-        except NotFound:
-            return []
-    values: dict[str, list[float]] = {}
-    for step in read_metrics(log):
-        for name, value in step.items():
-            if name not in ("epoch", "step", "iteration"):
-                values.setdefault(name, []).append(value)
-    return [
-        Curve(name, _points(found), found[0], found[-1], sum(not math.isfinite(value) for value in found))
-        for name, found in values.items()
-        if len(found) > 1
-    ][:12]
 
 
 def signer(document: AssetDocument) -> str | None:
@@ -134,18 +112,6 @@ def agreement(ports: Ports, caller: Caller, document: AssetDocument) -> Mapping[
             width = 0 if not largest else max(2, min(100, round((math.log10(largest) + 12) / 12 * 100)))
             bars.append({"output": output["name"], "origin": origin, "largest": largest, "width": width, **measures})
     return {"verdict": found["verdict"], "reasons": found["reasons"], "bars": bars}
-
-
-def _points(values: Sequence[float]) -> str:
-    finite = list(filter(math.isfinite, values)) or [0.0]
-    lowest, highest = min(finite), max(finite)
-    span, last = (highest - lowest) or 1.0, len(values) - 1
-    every = max(1, len(values) // 500)
-    return " ".join(
-        f"{index / last * _WIDTH:.1f},{_HEIGHT - (values[index] - lowest) / span * _HEIGHT:.1f}"
-        for index in range(0, len(values), every)
-        if math.isfinite(values[index])
-    )
 
 
 def _ending(path: str) -> str:

@@ -2,8 +2,9 @@
 import * as ort from "./onnxruntime.mjs";
 
 const root = document.getElementById("trial");
-const { encoding, rows, classes, refuses_nan: refusesNaN } = JSON.parse(root.dataset.trial);
-const say = (text) => { root.querySelector("[role=status]").textContent = text; };
+const { encoding, rows, classes, refuses_nan: refusesNaN, numbers } = JSON.parse(root.dataset.trial);
+const status = Object.assign(document.createElement("p"), { role: "status" });
+const say = (textContent, className = "quiet") => Object.assign(status, { textContent, className });
 
 const make = (tag, properties = {}, ...children) => {
   const element = Object.assign(document.createElement(tag), properties);
@@ -25,29 +26,54 @@ const ARRAYS = {
 const tensor = (type, values, shape) => {
   if (type === "string") return new ort.Tensor(type, values.map(String), shape);
   if (!ARRAYS[type]) throw new Error(`This page can't enter values of type ${type}.`);
-  const one = type.includes("64") && type !== "float64" ? (value) => BigInt(Math.trunc(value)) : Number;
-  return new ort.Tensor(type, ARRAYS[type].from(values, one), shape);
+  const isFloat = type.startsWith("float"), refuse = (value) => { throw new Error(`${value} is not a value of the type ${type}.`); };
+  for (const value of isFloat ? [] : values) if (!Number.isSafeInteger(value) || (type === "bool" && value > 1)) refuse(value);
+  const array = ARRAYS[type].from(values, type.includes("64") && !isFloat ? BigInt : Number);
+  values.forEach((value, at) => { if (isFloat ? Math.abs(array[at]) === Infinity : Number(array[at]) !== value) refuse(value); });
+  return new ort.Tensor(type, array, shape);
 };
 
-// The field of a column: a list of categories, a date or a number. The browser checks what is typed, so no text is parsed here.
+// A number with either decimal mark, by the rules of polyshare.data. A field of the type number would turn 0,5 into 5.
+const number = (name, typed, unit = "") => {
+  let text = typed.normalize("NFKC").trim().toLowerCase().replace(/^[−–]/, "-");
+  const hasUnit = unit && text.endsWith(unit);
+  if (hasUnit) text = text.slice(0, -unit.length).trim();
+  const read = (mark) => Number(text.replace(new RegExp(`[^-+\\de${mark}]`, "g"), "").replace(mark, "."));
+  const [value, other] = [".", ","].filter((mark) => new RegExp(numbers[mark]).test(text)).map(read);
+  if (!Number.isFinite(value)) throw new Error(`${name} is not a number.`);
+  if (text.includes(",") && other !== undefined && other !== value) throw new Error(`${name}: the comma can mark decimals or thousands. Write ${other} or ${value}.`);
+  if (unit === "%" && !hasUnit && Math.abs(value) > 1) throw new Error(`${name} is a percentage: write ${value}%.`);
+  return hasUnit && unit === "%" ? value / 100 : value;
+};
+const notices = new Set();  // of one run
+
+// The field of a column: a list of categories, a date or a number.
 const field = (column, features) => {
   const [{ at, equals, part, unit }] = features;
-  const label = (input) => make("label", {}, unit ? `${column} (${unit === "%" ? "1 is 100%" : unit})` : column, input);
+  const label = (input) => make("label", {}, unit ? `${column} (${unit})` : column, input);
   if (equals !== undefined) {
     const list = make("select", { ariaLabel: column }, new Option("(another)"), ...features.map((one) => new Option(one.equals)));
     const fill = (row) => { list.selectedIndex = features.findIndex((one) => row[one.at]) + 1; };
     return { element: label(list), fill, value: (one) => Number(one === features[list.selectedIndex - 1]) };
   }
-  const input = make("input", { ariaLabel: column, type: part ? "date" : "number", step: "any" });
+  const input = make("input", { ariaLabel: column, type: part ? "date" : "text" });
   if (features[0].missing !== undefined) input.placeholder = `median: ${Number(features[0].missing.toPrecision(6))}`;
   const value = (one) => {
-    if (input.validity.badInput) throw new Error(`${column} is not a ${input.type}.`);
-    if (!input.value && one.missing === undefined && (refusesNaN || part)) throw new Error(`${column} needs a value.`);
-    if (!input.value) return one.missing ?? NaN;
+    if (input.validity.badInput) throw new Error(`${column} is not a date.`);
+    if (!input.value.trim()) {
+      if (one.missing === undefined && (refusesNaN || part)) throw new Error(`${column} needs a value.`);
+      notices.add(`${column} is empty: the model got ${one.missing === undefined ? "a missing value" : "the training median"}`);
+      return one.missing ?? NaN;
+    }
+    if (!part) return number(column, input.value, unit);
     const day = input.valueAsDate;
-    return part ? { days: day / 864e5, month: day.getUTCMonth() + 1, weekday: (day.getUTCDay() + 6) % 7 }[one.part] : input.valueAsNumber;
+    return { days: day / 864e5, month: day.getUTCMonth() + 1, weekday: (day.getUTCDay() + 6) % 7 }[one.part];
   };
-  return { element: label(input), fill: (row) => { input.valueAsNumber = (row[at] ?? NaN) * (part ? 864e5 : 1); }, value };
+  const fill = ({ [at]: cell }) => {
+    if (part) input.valueAsNumber = (cell ?? NaN) * 864e5;
+    else input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? "";
+  };
+  return { element: label(input), fill, value };
 };
 
 // Each of these returns an element, and a function for the values.
@@ -74,7 +100,8 @@ const fromDrawing = (height, width, highest) => {
   canvas.onpointerdown = (event) => { canvas.setPointerCapture(event.pointerId); context.beginPath(); canvas.onpointermove(event); };
   canvas.onpointermove = (event) => {
     if (!event.buttons) return;
-    context.lineTo(event.offsetX, event.offsetY);
+    const zoom = canvas.width / canvas.clientWidth;
+    context.lineTo(event.offsetX * zoom, event.offsetY * zoom);
     context.stroke();
   };
   canvas.onpointerup = () => run();
@@ -118,27 +145,27 @@ const fromImage = (height, width, channels, first) => {
 const fromText = (type, count) => {
   const area = make("textarea", { rows: 3, cols: 60, value: type === "string" ? "" : Array(count).fill(0).join(", "), ariaLabel: "Values" });
   return [area, () => {
-    const values = type === "string" && count === 1 ? [area.value] : area.value.split(",").map((value) => value.trim());
-    const wrong = values.findIndex((value) => type !== "string" && (!value || Number.isNaN(Number(value))));
-    if (wrong >= 0) throw new Error(`Value ${wrong + 1} is not a number.`);
-    return values;
+    if (type === "string") return count === 1 ? [area.value] : area.value.split(",").map((value) => value.trim());
+    const text = area.value.trim(), cells = count === 1 ? [text] : text.split(/;|\t|,\s/.test(text) ? /;\s*|\t|,\s+|\n/ : /[,\n]/);
+    return cells.map((cell, at) => number(`Value ${at + 1}`, cell));
   }];
 };
 
 // The way to enter an input, and its shape with a batch of one.
 const choose = ({ name, type, shape = [] }, alone) => {
   const free = (size) => typeof size !== "number" || size < 1 || size === 2 ** 32 - 1;
+  const pixels = ([element, values]) => [element, async () => (await values()).map(type.startsWith("float") ? Number : Math.round)];
   const known = shape.map((size, index) => (free(size) ? (index && shape.length === 4 ? 224 : 1) : size));
   const features = encoding.length, side = Math.sqrt(features);
   if (alone && features && shape.length === 2 && (free(shape[1]) || shape[1] === features)) {
     const highest = rows.flat().reduce((one, other) => Math.max(one, other), 0);
     const isDrawing = encoding.every((one) => one.equals === undefined && !one.part) && side >= 8 && Number.isInteger(side) && highest > 0;
-    return [...(isDrawing ? fromDrawing(side, side, highest) : fromRow()), [1, features]];
+    return [...(isDrawing ? pixels(fromDrawing(side, side, highest)) : fromRow()), [1, features]];
   }
   if (known.length === 4 && [1, 3].some((channels) => [known[1], known[3]].includes(channels))) {
     const first = [1, 3].includes(known[1]), [channels, height, width] = first ? known.slice(1) : [known[3], known[1], known[2]];
     const isDrawing = channels === 1 && height <= 64 && width <= 64;
-    const [element, values] = isDrawing ? fromDrawing(height, width, 1) : fromImage(height, width, channels, first);
+    const [element, values] = pixels(isDrawing ? fromDrawing(height, width, 1) : fromImage(height, width, channels, first));
     return [element, values, first ? [1, channels, height, width] : [1, height, width, channels]];
   }
   const [element, values] = fromText(type, known.reduce((product, size) => product * size, 1));
@@ -147,10 +174,15 @@ const choose = ({ name, type, shape = [] }, alone) => {
 
 const show = (name, { type, data, dims }) => {
   const values = [...data].slice(0, 1000).map((value) => (typeof value === "number" ? value : String(value)));
-  const isScore = type.startsWith("float") && values.length > 1 && values.every((value) => value >= 0 && value <= 1.0001);
-  if (!isScore) return make("p", {}, make("b", { textContent: `${name}: ` }), values.slice(0, 20).map((value) => (typeof value === "number" ? Number(value.toPrecision(6)) : value)).join(", ") + (data.length > 20 ? ` … (${dims.join(" × ")})` : ""));
-  const best = values.map((value, index) => ({ value, index: classes.length === data.length ? classes[index] : index })).sort((one, other) => other.value - one.value).slice(0, 10);
-  const line = ({ value, index }) => make("tr", {}, make("th", { scope: "row", textContent: index }), make("td", {}, make("meter", { value, max: 1, ariaLabel: `${index}` })), make("td", { textContent: value.toFixed(3) }));
+  const isNamed = classes.length > 1 && classes.length === data.length, isShare = values.every((value) => value >= 0 && value <= 1.0001);
+  if (!type.startsWith("float") || values.length < 2 || !(isShare || isNamed)) {
+    const isIndex = type.includes("int") && classes.every((one) => Number.isNaN(Number(one)));
+    const text = (value) => (isIndex && classes[value]) || (typeof value === "number" ? Number(value.toPrecision(6)) : value);
+    return make("p", {}, make("b", { textContent: `${name}: ` }), values.slice(0, 20).map(text).join(", ") + (data.length > 20 ? ` … (${dims.join(" × ")})` : ""));
+  }
+  const best = [...data].map((value, index) => ({ value, index: isNamed ? classes[index] : index })).sort((one, other) => other.value - one.value).slice(0, 10);
+  const bar = (value, index) => (isShare ? [make("td", {}, make("meter", { value, max: 1, ariaLabel: `${index}` }))] : []);
+  const line = ({ value, index }) => make("tr", {}, make("th", { scope: "row", textContent: index }), ...bar(value, index), make("td", { textContent: value.toFixed(3) }));
   return make("table", { className: "scores" }, make("caption", { textContent: name }), make("tbody", {}, ...best.map(line)));
 };
 
@@ -158,6 +190,7 @@ let session, entries;
 const run = async () => {
   try {
     const feeds = {};
+    notices.clear();
     for (const [{ name, type }, values, shape] of entries) {
       const found = await values();
       const wanted = shape.reduce((product, size) => product * size, 1);
@@ -166,15 +199,16 @@ const run = async () => {
     }
     const started = performance.now(), answers = await session.run(feeds);
     if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
-    say(`answered in ${(performance.now() - started).toFixed(1)} ms`);
+    say([`answered in ${(performance.now() - started).toFixed(1)} ms`, ...notices].join("; "));
     document.getElementById("answers").replaceChildren(...session.outputNames.map((name) => show(name, answers[name])));
   } catch (error) {
-    say(error.message);
+    say(error.message, "bad");
     document.getElementById("answers").replaceChildren();
   }
 };
 
-root.replaceChildren(make("p", { role: "status", className: "quiet", textContent: "Loading the model …" }));
+root.replaceChildren(say("Loading the model …"));
+root.onkeydown = (event) => { if (event.key === "Enter" && event.target.type === "text") run(); };
 try {
   ort.env.wasm.numThreads = 1;
   const [runtime, model] = await Promise.all([bytes(root.dataset.runtime), bytes(root.dataset.model)]);
@@ -182,6 +216,6 @@ try {
   session = await ort.InferenceSession.create(model);
   const inputs = session.inputMetadata;
   entries = inputs.map((input) => { const [element, ...rest] = choose(input, inputs.length === 1); root.append(element); return [input, ...rest]; });
-  root.append(make("p", {}, make("button", { type: "button", textContent: "Run", onclick: run })), make("div", { id: "answers", ariaLive: "polite" }));
+  root.append(make("p", {}, make("button", { type: "button", className: "primary", textContent: "Run", onclick: run })), status, make("div", { id: "answers", ariaLive: "polite" }));
   say("Ready");
-} catch (error) { say(`This model can't run here: ${error.message}`); }
+} catch (error) { say(`This model can't run here: ${error.message}`, "bad"); }

@@ -1,0 +1,61 @@
+"""Sizes, dates, numbers and names of assets, as the pages write them."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Iterable
+from typing import Any
+
+_HEADLINES = ("accuracy", "f1", "r2", "rmse", "auc", "roc_auc", "mae", "balanced_accuracy", "loss")
+
+
+def size(count: float) -> str:
+    """1,234 bytes → 1.23 kB."""
+    for unit in ("bytes", "kB", "MB", "GB"):
+        if count < 999.5:
+            return f"{count:.3g} {unit}"
+        count /= 1000
+    return f"{count:.3g} TB"
+
+
+def date(at: float | None) -> str:
+    return "" if at is None else time.strftime("%Y-%m-%d %H:%M", time.gmtime(at))
+
+
+def rounded(value: object) -> str:
+    """A metric with four significant digits, or more if it would otherwise look perfect: 0.99997 is not 1."""
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        return str(value)
+    if 1000 <= abs(value) < 1e12:
+        return f"{value:,.0f}"
+    digits = math.ceil(-math.log10(1 - value)) + 1 if 0.9999 < value < 1 else 4
+    return f"{value:.{digits}g}"
+
+
+def headlines(names: Iterable[str]) -> list[str]:
+    """Names of metrics: the usual scores first, those of the training rows last, and no counts of rows."""
+
+    def rank(name: str) -> tuple[bool, int, str]:
+        bare = name.removeprefix("validation_").removeprefix("test_")
+        return name.startswith("train_"), _HEADLINES.index(bare) if bare in _HEADLINES else len(_HEADLINES), name
+
+    return sorted((name for name in names if not name.endswith("_rows")), key=rank)
+
+
+def reference(asset: Any) -> str:
+    """`org/name@version`, or the UUID of an asset without a name."""
+    return f"{asset.organisation}/{asset.name}@{asset.version}" if asset.name and asset.version else str(asset.id)
+
+
+def label(asset: Any, family: Iterable[Any] = ()) -> str:
+    """A name for people. A translation has none of its own, so it gets that of its model in `family`."""
+    if asset.name:
+        return reference(asset) if asset.version else f"{asset.organisation}/{asset.name}"
+    if asset.kind != "translation":
+        return f"{asset.kind.replace('_', ' ')} {asset.id[-8:]}"
+    known = {one.address: one for one in family}
+    own = known.get(getattr(asset, "address", None), asset)
+    model = next((known.get(address) for address in getattr(own, "parents", ())), None)
+    named = label(model) if model and model.id else getattr(asset, "translation_of", None)
+    return f"ONNX of {named}" if named else f"ONNX translation {asset.id[-8:]}"

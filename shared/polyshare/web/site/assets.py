@@ -1,0 +1,148 @@
+"""An asset's page and its tabs."""
+
+from __future__ import annotations
+
+from contextlib import closing, suppress
+from itertools import islice
+from typing import Any
+
+from polyshare import api
+from polyshare.domain.metadata import Metadata
+from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
+from polyshare.operations.governance import govern
+from polyshare.operations.reading.content import each_file
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.operations.reading.lineage import children, listing
+from polyshare.operations.reading.overview import summaries
+from polyshare.operations.reading.status import status as status_of
+from polyshare.verify.document import content_of, data_report, facts, files_of
+from polyshare.web import pages
+from polyshare.web.pages import Page, charts, formats, trial, views
+from polyshare.web.route import Answer, Call
+
+QUERY = ("tab", "part", "q", "start")
+_TABS = ("card", "files", "training", "onnx", "lineage", "settings")
+_FILES = 100  # on one page
+_LOG, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes that are read, characters that are shown
+
+
+def asset(call: Call) -> Answer:
+    """An asset's state and headline metrics, and one of its tabs."""
+    ports, caller = call.ports, call.caller
+    status = status_of(ports, caller, call.path["ref"])
+    values: dict[str, Any] = {"status": status, "document": None, "problem": "", "grants": None, "signer": None}
+    values |= {"title": formats.label(status), "summary": summaries(ports, [status])[status.id]}
+    with suppress(Forbidden, NotFound):
+        values["grants"] = govern.list_grants(ports, caller, status.id)
+    try:
+        document = document_of(ports, caller, status.id)
+    except (Conflict, Erased) as error:
+        document, values["problem"] = None, error.message
+    tabs = _tabs(status, document, governs=values["grants"] is not None)
+    tab = call.query.get("tab")
+    if tab and tab not in _TABS:
+        raise Invalid(f"unknown tab {tab[:50]!r}; supported: {', '.join(_TABS)}")
+    if tab not in tabs:
+        tab = "training" if "training" in tabs and not (document and files_of(document)) else tabs[0]
+    shown = _TABS if pages.wants_json(call.headers) else (tab,)
+    values |= {"tabs": tabs, "tab": tab, **(_training(call, status) if "training" in shown else {})}
+    if document is not None:
+        values |= _registered(call, status, document)
+        values |= _card(call, document) if "card" in shown else {}
+        values |= _onnx(call, document, values["translation"]) if "onnx" in shown else {}
+        values |= _files(call, document) if tab == "files" else {}
+    return Answer(200, Page("asset.html", values))
+
+
+def progress(call: Call) -> Answer:
+    """The part of an asset's page that changes while its job runs."""
+    status = status_of(call.ports, call.caller, call.path["ref"])
+    return Answer(200, Page("progress.html", {"status": status, **_training(call, status)}))
+
+
+def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bool) -> list[str]:
+    offered = {
+        "card": document is not None,
+        "files": document is not None,
+        "training": status.kind in ("model", "translation") or not status.finished or document is None,
+        "onnx": document is not None and status.kind != "dataset" and bool(files_of(document)),
+        "lineage": document is not None,
+        "settings": governs and not status.erased,
+    }
+    return [tab for tab in _TABS if offered[tab]]
+
+
+def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
+    with call.ports.catalogue.reading() as connection:
+        made_from_it = children(connection, call.caller, status.id, call.ports.clock.now())
+    versions = []
+    if status.name:
+        versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name).assets
+    translation = next(
+        (one for one in made_from_it if one.id == status.translation and one.state == "translated"), None
+    )
+    sealed = Metadata.from_json((document.result or document).metadata).values() if content_of(document) else {}
+    return {
+        "document": document,
+        "title": formats.label(document, document.lineage),
+        "signer": views.signer(document),
+        "facts": views.described(document),
+        "data_report": data_report(document),
+        "files": files_of(document)[:_FILES],
+        "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
+        "generations": views.generations(document.lineage, document.address),
+        "children": made_from_it,
+        "versions": versions,
+        "version_summaries": summaries(call.ports, versions),
+        "translation": translation,
+        "runnable": status if trial.model_of(document) else translation,
+    }
+
+
+def _card(call: Call, document: api.AssetDocument) -> dict[str, Any]:
+    preview = views.preview(call.ports, call.caller, document)
+    if preview.card or preview.table:
+        note_read(call.ports, call.caller, document.id)
+    return {"preview": preview}
+
+
+def _files(call: Call, document: api.AssetDocument) -> dict[str, Any]:
+    """One page of the files whose paths have the text `q`."""
+    parts = [part for part in ("main", "source", "report") if files_of(document, part)] or ["main"]
+    part, text = call.query.get("part", ""), call.query.get("q", "")
+    part, start = part if part in parts else parts[0], call.integer("start", 0, maximum=10**8)
+    with closing(each_file(call.ports, call.caller, document.id, part)) as files:
+        matching = (file for file, _ in files if text.lower() in file.path.lower())
+        found = list(islice(matching, start, start + _FILES + 1))
+    following = start + _FILES if found[_FILES:] else 0
+    return {"parts": parts, "part": part, "filter": text, "listed": found[:_FILES], "following": following}
+
+
+def _onnx(call: Call, document: api.AssetDocument, translation: api.Relative | None) -> dict[str, Any]:
+    """The agreement of a translation, or of a model's translation."""
+    values = {"agreement": views.agreement(call.ports, call.caller, document), "onnx_facts": facts(document)}
+    if translation is not None and translation.id is not None:
+        with suppress(Erased):
+            found = document_of(call.ports, call.caller, translation.id)
+            values = {"agreement": views.agreement(call.ports, call.caller, found), "onnx_facts": facts(found)}
+    return values
+
+
+def _training(call: Call, status: api.Status) -> dict[str, Any]:
+    def report(path: str) -> bytes:
+        with suppress(PolyshareError):  # such as an erased or missing file
+            return read_file(call.ports, call.caller, status.id, path, part="report", limit=_LOG)
+        return b""
+
+    whole, evaluation = b"", b""
+    if status.finished and status.report:
+        whole, evaluation = report("run.log"), report("evaluation.json")
+    log = whole.decode(errors="replace") or status.log_tail
+    return {
+        "curves": charts.curves(log),
+        "evaluation": charts.evaluation(evaluation) if evaluation else None,
+        "log": (status.log_tail if len(whole) == _LOG else log)[-_LOG_SHOWN:],
+        "has_log_file": bool(whole),
+        "is_log_whole": 0 < len(whole) <= _LOG_SHOWN,
+    }

@@ -1,0 +1,116 @@
+"""The list of assets, and their comparison."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+from urllib.parse import urlencode
+
+from polyshare import api
+from polyshare.domain.assets import Kind
+from polyshare.errors import Invalid
+from polyshare.operations.compat.mlaas import at_address
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
+from polyshare.operations.registration.reserve import looks_like_an_id
+from polyshare.verify.document import training_of
+from polyshare.web import pages
+from polyshare.web.pages import Page, Redirect, formats, views
+from polyshare.web.pages.differences import difference
+from polyshare.web.route import Answer, Call
+
+QUERY = ("q", "kind", "state", "versions", "sort", "cursor", "start")
+_ROWS, _METRICS, _MOST_COMPARED = 50, 4, 8
+
+
+def home(call: Call) -> Answer:
+    """Search the assets that the caller can read."""
+    chosen = {name: call.query.get(name, "") for name in QUERY}
+    text = chosen["q"].strip()
+    if looks_like_an_id(text):
+        return Answer(303, Redirect(pages.path_of(text)))
+    if re.fullmatch("0x[0-9a-fA-F]{40}", text):
+        return Answer(303, Redirect(pages.path_of(at_address(call.ports, call.caller, text).id)))
+    start, sort = call.integer("start", 0, maximum=10_000), chosen["sort"]
+    found = _search(call, text, chosen, start)
+    known = summaries(call.ports, found.assets)
+    is_full = bool(sort) and len(found.assets) == _ROWS
+    values = {
+        "found": found,
+        "words": chosen["q"],
+        "kind": chosen["kind"],
+        "kinds": [one.label for one in Kind],
+        "states": list(STATES),
+        "chosen": {name: value for name, value in chosen.items() if value and name not in ("cursor", "start")},
+        "next_page": {"cursor": found.cursor} if found.cursor else {"start": start + _ROWS} if is_full else {},
+        "summaries": known,
+        "columns": _columns(found.assets, known),
+    }
+    return Answer(200, Page("home.html", values))
+
+
+def choose(call: Call) -> Answer:
+    """Compare the assets that are ticked in a list, the oldest first: UUIDs begin with their time."""
+    refs = call.body.get("refs", [])
+    joined = refs if isinstance(refs, str) else ",".join(sorted(refs))
+    return Answer(303, Redirect("/compare?" + urlencode({"refs": joined})))
+
+
+def compare(call: Call) -> Answer:
+    """Assets side by side, and the differences of their code or files from those of the first."""
+    references = [ref for ref in call.query.get("refs", "").split(",") if ref]
+    if len(references) > _MOST_COMPARED:
+        raise Invalid(f"{len(references)} assets are too many to compare: choose up to {_MOST_COMPARED}")
+    documents = [document_of(call.ports, call.caller, ref) for ref in references]
+    columns = [views.described(document) | _job(document) for document in documents]
+    rows = [
+        (name, values)
+        for name in dict.fromkeys(name for column in columns for name in column)
+        if len(set(map(repr, values := [column.get(name, "–") for column in columns]))) > 1
+    ]
+    part = "source" if any(one.kind == "model" for one in documents) else "main"
+    differences = [difference(call.ports, call.caller, documents[0].id, one.id, part) for one in documents[1:]]
+    shown = {"documents": documents, "rows": rows, "part": part, "differences": differences}
+    return Answer(200, Page("compare.html", shown))
+
+
+def _job(document: api.AssetDocument) -> dict[str, Any]:
+    """What else can explain a difference between two trainings."""
+    if document.kind != "model":
+        return {}
+    job = training_of(document)
+    program = job["program"] if document.source else "built-in"
+    return {"environment digest": job["image"].rpartition(":")[2][:12], "program": program, "GPUs": job.get("gpus", 0)}
+
+
+def _search(call: Call, text: str, chosen: Mapping[str, str], start: int) -> api.Listing:
+    if chosen["versions"] not in ("", "all", "newest"):
+        raise Invalid("versions is all or newest")
+    is_digest = re.fullmatch("(sha256:)?[0-9a-f]{64}", text.lower())
+    default = "all" if is_digest or pages.wants_json(call.headers) else "newest"
+    is_all, sort = (chosen["versions"] or default) == "all", chosen["sort"]
+    by = sort if sort in ORDERS else ""
+    view = View(not is_all, is_all or bool(chosen["kind"]), chosen["state"], by, start)
+    common: dict[str, Any] = {"kind": chosen["kind"], "cursor": chosen["cursor"], "sort": "" if by else sort}
+    common |= {"limit": _ROWS, "view": view}
+    if is_digest:
+        digest = text.lower().removeprefix("sha256:")
+        found = listing(call.ports, call.caller, sha256=digest, **common)
+        return found if found.assets else listing(call.ports, call.caller, content_root=bytes.fromhex(digest), **common)
+    if re.search("[<>=]", text):  # no name has these
+        return listing(call.ports, call.caller, where=[text], **common)
+    organisation, _, name = text.rpartition("/")
+    return listing(call.ports, call.caller, q=name, organisation=organisation, **common)
+
+
+def _columns(listed: Sequence[api.Listed], known: Mapping[str, Summary]) -> list[str]:
+    """The fields that the search names, and the most frequent headline metrics."""
+    named = list(dict.fromkeys(name for one in listed for name in one.fields))
+    counts = Counter(
+        name.removeprefix("validation_") for one in known.values() for name in formats.headlines(one.metrics)[:2]
+    )
+    metrics = formats.headlines(name for name, _ in counts.most_common(_METRICS))
+    return list(dict.fromkeys([*metrics, *named]))
