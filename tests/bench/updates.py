@@ -26,6 +26,9 @@ def run() -> list[Row]:
             client.add_dataset(work / "many", name="many")
         with counting() as updating:
             size = client.fetch("local/many", work / "copy").bytes
+        change(random.sample([work / "copy" / one.relative_to(work / "many") for one in names], len(names)), 0.01, 2)
+        with counting() as continuing:
+            client.add_dataset(work / "copy")
         large = work / "log.bin"
         for mebibytes in (1024, 10):
             with large.open("ab") as file:
@@ -40,7 +43,8 @@ def run() -> list[Row]:
         row(f"{what}, MB (peer: all bytes)", (sum(moved.sent) + sum(moved.received)) / 1e6, total / 1e6, goal)
         for what, moved, total, goal in (
             (f"updating a folder of {many}", updating, size, "<= 0.05"),
-            (f"registering {many}", registering, size, "reported"),
+            ("registering such a change in a fetched folder", continuing, size, "<= 0.05"),
+            ("registering it in another folder, which needs the previous list", registering, size, "reported"),
             ("registering 1 GiB that grew by 1%", uploading, grown, "<= 0.05"),
             ("updating a folder with it", downloading, grown, "<= 0.05"),
         )

@@ -138,7 +138,9 @@ def test_fetch_edit_and_register_the_next_version(machine, client, tmp_path):
     (write(mine, {"train/1.txt": "new", "café.txt": "new"}) / "test/2.txt").unlink()
     expected = {"added": ["café.txt"], "removed": ["test/2.txt"], "changed": ["train/1.txt"], "unchanged": 399}
     assert machine.json("diff", "local/cycle", str(mine)) == expected
-    assert client.add_dataset(mine).version == 2
+    with counting() as moved:
+        assert client.add_dataset(mine).version == 2
+    assert sum(moved.sent) < 60_000, "of 1.5 MB, and less than one pack"
     assert "changed  train/1.txt" in machine.polyshare("diff", "local/cycle@1", "local/cycle@2").stdout
     machine.polyshare("verify", str(mine))
     with counting() as moved:

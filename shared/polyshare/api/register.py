@@ -122,10 +122,33 @@ class Uploading(Struct, kw_only=True):
     expires: Time
 
 
-class Part(Request, kw_only=True):
+_InPack = Annotated[int, Meta(ge=0, le=16 * 1024 * 1024)]
+
+
+class PackRange(Request, kw_only=True):
+    """`length` bytes at `at` in a new pack, which are at `start` in an earlier asset's pack with this number."""
+
+    at: _InPack
+    pack: Annotated[int, Meta(ge=0, le=999_999)]
+    start: _InPack
+    length: _InPack
+
+
+class PackPatch(Request, kw_only=True):
+    """How the registry can make a pack from those of an asset that the caller can read, in the same organisation."""
+
+    asset: Id
+    ranges: Annotated[list[PackRange], Meta(max_length=32_768)]
+    data: bytes
+    """The pack with zeros in these ranges, compressed with zlib."""
+
+
+class Part(Request, kw_only=True, omit_defaults=True):
     path: str
     part: Annotated[int, Meta(ge=1, le=10_000)] = 1
     sha256: Hex32
+    patch: PackPatch | None = None
+    """If it gives a pack with this digest, the pack needs no upload."""
 
 
 class AskUploadUrls(Request):

@@ -18,8 +18,9 @@ def upload_urls(call: Call) -> Answer:
     """Presigned PUT URLs for the parts of an upload."""
     with call.ports.catalogue.reading() as connection:
         asset = uploading(connection, call.caller, call.path["id"])
-    wanted = [(part.path, part.part, bytes.fromhex(part.sha256)) for part in call.body.parts]
-    return Answer(200, api.UploadUrls(sign(call.ports, asset.id, wanted, EarlierParts(call.ports, call.caller, asset))))
+    return Answer(
+        200, api.UploadUrls(sign(call.ports, asset.id, call.body.parts, EarlierParts(call.ports, call.caller, asset)))
+    )
 
 
 def confirm_upload(call: Call) -> Answer:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from polyshare.api import AssetDocument, Registered
+from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files import working_copy
+from polyshare.client.files.download import open_listing
 from polyshare.client.files.lock import locked
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.manifest import LIST
 from polyshare.domain.selection import Selection, is_hidden
 from polyshare.errors import Conflict, PolyshareError
+from polyshare.transport.folder import Source
 from polyshare.transport.progress import Progress
 from polyshare.verify.document import DOCUMENT, content_of, has_incomplete_files
 
@@ -52,8 +57,19 @@ class Edited:
                 f"fetch the others, or remove its {DOCUMENT} to register only these"
             )
 
+    def previous(self, endpoint: Endpoint, organisation: str | None, name: str) -> tuple[str, Iterator[Listed]]:
+        """The id and the files of the fetched version, or else of the newest one. Raises NotFound."""
+        if self.document and self._is_named(organisation, name):
+            return self.document.id, iter(working_copy.files(self.folder, self.document))
+        newest = endpoint.call("GET", "fetch_asset", segment(f"{organisation}/{name}"), AssetDocument)
+        return newest.id, iter(open_listing(endpoint, newest))
+
     def advance(
-        self, registered: Registered, read: Callable[[str], tuple[AssetDocument, Listing]], progress: Progress
+        self,
+        registered: Registered,
+        sources: Sequence[Source],
+        read: Callable[[str], AssetDocument],
+        progress: Progress,
     ) -> None:
         """Make the folder a copy of the new version, so that it verifies and can be updated."""
         if self.document is None or not self._is_named(registered.organisation, registered.name):
@@ -61,9 +77,10 @@ class Edited:
         if (registered.version or 0) > (fetched := self.document.version or 0) + 1:
             progress.note(f"{self.folder} was fetched as version {fetched}, so it lacks the changes of later versions")
         try:
-            document, listing = read(registered.id)
-            with locked(self.folder, progress) as partial:
-                working_copy.save(self.folder, document, listing, partial)
+            document = read(registered.id)
+            listed = next((source.file for source in sources if source.path == LIST), os.devnull)
+            with locked(self.folder, progress) as partial, open(listed, "rb") as file:
+                working_copy.save(self.folder, document, Listing.read(file), partial)
         except (PolyshareError, OSError) as error:
             progress.note(
                 f"{self.folder / DOCUMENT} still describes version {fetched}; fetch again to renew it: {error}"

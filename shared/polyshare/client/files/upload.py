@@ -11,12 +11,23 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.api import AskUploadUrls, Part, Registered, SignedUrl, Uploading, UploadUrls
+from polyshare.api import AskUploadUrls, PackRange, Part, Registered, SignedUrl, Uploading, UploadUrls
 from polyshare.client.endpoint import Endpoint, read, segment
 from polyshare.client.files import pending
+from polyshare.client.files.patches import Patcher, Previous
 from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.domain.hashing import part_range
-from polyshare.errors import Conflict, Erased, Mismatch, NotFound, PolyshareError, Unauthenticated, Unavailable
+from polyshare.errors import (
+    Conflict,
+    Erased,
+    Invalid,
+    Mismatch,
+    NotFound,
+    PolyshareError,
+    TooLarge,
+    Unauthenticated,
+    Unavailable,
+)
 from polyshare.transport.connections import Aborted
 from polyshare.transport.folder import Source, check_unchanged
 from polyshare.transport.progress import Progress
@@ -44,7 +55,13 @@ class _Piece:
 
 
 def register(
-    endpoint: Endpoint, function: str, path: str, request: object, sources: Sequence[Source], progress: Progress
+    endpoint: Endpoint,
+    function: str,
+    path: str,
+    request: object,
+    sources: Sequence[Source],
+    progress: Progress,
+    previous: Previous | None = None,
 ) -> Registered:
     """Declare `request`, upload the `sources` that the registry lacks, and confirm.
 
@@ -54,7 +71,7 @@ def register(
     begun = pending.begin(identity)
     endpoint = endpoint.traced()
     try:
-        registered = _register(endpoint, function, path, request, sources, progress, begun.key)
+        registered = _register(endpoint, function, path, request, sources, progress, begun.key, previous)
     except Mismatch:
         progress.end()
         check_unchanged(sources, progress)  # says which file it is
@@ -66,7 +83,7 @@ def register(
         if not begun.resumed or not isinstance(error, (Conflict, NotFound, Erased)):
             raise
         begun = pending.begin(identity, fresh=True)
-        registered = _register(endpoint, function, path, request, sources, progress, begun.key)
+        registered = _register(endpoint, function, path, request, sources, progress, begun.key, previous)
     begun.forget()
     return registered
 
@@ -79,6 +96,7 @@ def _register(
     sources: Sequence[Source],
     progress: Progress,
     key: str,
+    previous: Previous | None,
 ) -> Registered:
     for attempt in range(3):
         reply = endpoint.reply("POST", function, path, request, key=key, patience=_FIRST_PATIENCE)
@@ -86,7 +104,7 @@ def _register(
             return read(reply, Registered)
         uploading = read(reply, Uploading)
         try:
-            _send(endpoint, function, uploading, sources, progress)
+            _send(endpoint, function, uploading, sources, progress, Patcher(previous))
             while reply.status == 202:  # the registry is still checking the files
                 confirm = segment(uploading.id) + "/confirm"
                 reply = endpoint.reply("POST", function, confirm, key=key, patience=_PATIENCE)
@@ -98,7 +116,12 @@ def _register(
 
 
 def _send(
-    endpoint: Endpoint, function: str, uploading: Uploading, sources: Sequence[Source], progress: Progress
+    endpoint: Endpoint,
+    function: str,
+    uploading: Uploading,
+    sources: Sequence[Source],
+    progress: Progress,
+    patcher: Patcher,
 ) -> None:
     missing = set(uploading.missing)
     wanted = [source for source in sources if source.path in missing]
@@ -120,7 +143,9 @@ def _send(
         packs = (source for source in wanted if source.files)
         for some in batches(packs, lambda source: source.size, max_items=_MAX_URLS, max_weight=_PACKS_AT_ONCE):
             transfers.drain(_PACK_STREAMS - 1)
-            transfers.submit(partial(_send_packs, endpoint, ask, some, progress))
+            transfers.submit(
+                partial(_send_packs, endpoint, ask, [(one, patcher.ranges(one)) for one in some], patcher, progress)
+            )
         wanted = [source for source in wanted if not source.files]
         first = [source for source in wanted if source.path in uploading.urls and source.hashed.digest.parts == 1]
         for source in first:
@@ -140,15 +165,24 @@ def _send(
 def _send_packs(
     endpoint: Endpoint,
     ask: Callable[[Sequence[Part]], list[SignedUrl | None]],
-    packs: Sequence[Source],
+    packs: Sequence[tuple[Source, list[PackRange]]],
+    patcher: Patcher,
     progress: Progress,
 ) -> None:
     """Upload packs, which are made only now."""
-    contents = [pack.read() for pack in packs]
-    parts = [Part(path=pack.path, sha256=sha256(data).hexdigest()) for pack, data in zip(packs, contents, strict=True)]
-    for part, data, signed in zip(parts, contents, ask(parts), strict=True):
+    contents, parts, patched = [], [], []
+    for pack, ranges in packs:
+        contents.append(data := pack.read())
+        parts.append(Part(path=pack.path, sha256=sha256(data).hexdigest()))
+        patched.append(msgspec.structs.replace(parts[-1], patch=patcher.patch(data, ranges)))
+    try:
+        urls = ask(patched)
+    except (Invalid, TooLarge):
+        patcher.is_accepted, urls = False, ask(parts)
+    for part, data, signed in zip(parts, contents, urls, strict=True):
         for attempt in range(3):
             if signed is None:
+                progress.advance(len(data))
                 break
             try:
                 with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:

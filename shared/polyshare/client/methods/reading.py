@@ -90,12 +90,14 @@ class Reading(Queries):
         Args:
             new: A reference as text, or a folder as a `Path`. Its files are those that registering it would take.
         """
+        from polyshare.client.files.download import open_listing
         from polyshare.client.files.next_version import Edited
         from polyshare.domain.selection import Selection
         from polyshare.transport.folder import hash_sources
 
         def digests(ref: str) -> dict[str, str]:
-            if found := {file.path: file.sha256 for file in self._with_listing(ref)[1]}:
+            listing = open_listing(self._endpoint, self.checked_document(ref, proven=False))
+            if found := {file.path: file.sha256 for file in listing}:
                 return found
             raise Conflict(f"{ref} has no files: see polyshare status {ref}")
 
@@ -105,12 +107,6 @@ class Reading(Queries):
         selection = Edited.read(Path(new)).selection(Selection())
         sources = hash_sources(Path(new), progress or default_progress(), selection, links=True)
         return Changes.between(before, {source.path: source.hashed.digest.sha256.hex() for source in sources})
-
-    def _with_listing(self, ref: str) -> tuple[api.AssetDocument, Listing]:
-        from polyshare.client.files.download import open_listing
-
-        document = self.checked_document(ref, proven=False)
-        return document, open_listing(self._endpoint, document)
 
     def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
         """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -83,9 +84,9 @@ class Registration(Reading):
                 visibility=visibility,
                 files=_files(sources),
             )
-            registered = self._register("register_dataset", "/", request, sources, progress)
+            registered = self._register("register_dataset", "/", request, sources, progress, edited)
             if split is None:
-                edited.advance(registered, self._with_listing, progress)
+                edited.advance(registered, sources, partial(self.checked_document, proven=False), progress)
             return registered
 
     def import_model(
@@ -135,8 +136,8 @@ class Registration(Reading):
                 files=_files(sources),
                 trained_on=list(trained_on),
             )
-            registered = self._register("register_model", "/imported", request, sources, progress)
-            edited.advance(registered, self._with_listing, progress)
+            registered = self._register("register_model", "/imported", request, sources, progress, edited)
+            edited.advance(registered, sources, partial(self.checked_document, proven=False), progress)
             return registered
 
     def add_model(
@@ -262,11 +263,22 @@ class Registration(Reading):
         return register(sources)  # an older registry doesn't accept a program in a pack
 
     def _register(
-        self, function: str, path: str, request: object, sources: Sequence[Source], progress: Progress
+        self,
+        function: str,
+        path: str,
+        request: api.Registration,
+        sources: Sequence[Source],
+        progress: Progress,
+        edited: Edited | None = None,
     ) -> api.Registered:
         from polyshare.client.files.upload import register
 
-        return register(self._endpoint, function, path, request, sources, progress)
+        previous = (
+            partial(edited.previous, self._endpoint, request.organisation, request.name)
+            if edited and request.name
+            else None
+        )
+        return register(self._endpoint, function, path, request, sources, progress, previous)
 
     def _named(
         self,

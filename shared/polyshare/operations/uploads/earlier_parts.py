@@ -1,19 +1,24 @@
-"""Parts of a large file that need no upload, because the previous version of its asset has them."""
+"""Parts of large files and of packs that need no upload, because an earlier version has them."""
 
 from __future__ import annotations
 
 import json
+import zlib
 from contextlib import suppress
 from hashlib import sha256
+from itertools import groupby
 from threading import Semaphore
+from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.api import PackPatch
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import SMALLEST_PART, part_range
+from polyshare.domain.manifest import LARGEST_PACK, pack_path
 from polyshare.errors import NotFound
 from polyshare.operations.rule import NOT_ERASED, readable
 from polyshare.operations.uploads.blobs import parts_key
@@ -49,12 +54,41 @@ class EarlierParts:
                 return True
         return False
 
+    def assemble(self, key: str, size: int, digest: bytes, patch: PackPatch) -> bool:
+        """Store a pack that is made from a patch. False if that does not give the digest."""
+        store = self._ports.store()
+        packs = sa.select(files.c.path, files.c.key).where(
+            files.c.asset == self._earlier().where(assets.c.id == patch.asset).scalar_subquery(),
+            files.c.part == "content",
+            files.c.path.in_({pack_path(one.pack) for one in patch.ranges}),
+        )
+        with self._ports.catalogue.reading() as connection:
+            keys = {row.path: row.key for row in connection.execute(packs)}
+        with _COPIES, suppress(NotFound, zlib.error):
+            data = bytearray(zlib.decompressobj().decompress(patch.data, size + 1))
+            for number, ranges in groupby(patch.ranges, lambda one: one.pack):
+                if pack_path(number) not in keys or self._ports.clock.now() > self._until:
+                    return False
+                old = store.get_range(Bucket.BLOBS, keys[pack_path(number)], 0, LARGEST_PACK)
+                for one in ranges:
+                    if len(data) != size or self._ports.clock.now() > self._until:
+                        return False
+                    data[one.at : one.at + one.length] = old[one.start : one.start + one.length]
+            if len(data) == size and sha256(data).digest() == digest:
+                store.put(Bucket.BLOBS, key, bytes(data))
+                return True
+        return False
+
+    def _earlier(self) -> sa.Select[Any]:
+        """The assets that can be copied from."""
+        may_read = readable(self._caller, self._ports.clock.now())
+        return sa.select(assets.c.id).where(assets.c.organisation == self._asset.organisation, NOT_ERASED, may_read)
+
     def _find(self, path: str) -> dict[str, tuple[str, int, int]]:
         """The parts of the file at this path, or else of the largest files, in the newest version that is readable."""
         newest = (
-            sa.select(assets.c.id)
-            .where(assets.c.organisation == self._asset.organisation, assets.c.name == self._asset.name)
-            .where(assets.c.version.is_not(None), NOT_ERASED, readable(self._caller, self._ports.clock.now()))
+            self._earlier()
+            .where(assets.c.name == self._asset.name, assets.c.version.is_not(None))
             .order_by(assets.c.version.desc())
             .limit(1)
         )

@@ -9,7 +9,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import SignedUrl
+from polyshare.api import Part, SignedUrl
 from polyshare.catalogue.tables import assets, files, multiparts, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import State
@@ -88,10 +88,8 @@ def sign_first(
     return signed
 
 
-def sign(
-    ports: Ports, upload: str, wanted: Sequence[tuple[str, int, bytes]], earlier: EarlierParts
-) -> list[SignedUrl | None]:
-    """Signed PUT URLs for (path, part, sha256) of an upload; None for parts of large files that are already uploaded.
+def sign(ports: Ports, upload: str, wanted: Sequence[Part], earlier: EarlierParts) -> list[SignedUrl | None]:
+    """Signed PUT URLs for parts of an upload; None for those that are there, or were made from `earlier` ones.
 
     Raises NotFound, Conflict if the upload is closed, Invalid for a path or part that was not declared.
     """
@@ -99,7 +97,8 @@ def sign(
         row = _open(connection, upload)
     declared = {item["path"]: item for item in row.files}
     unsigned: list[Wanted | None] = []
-    for path, part, digest in wanted:
+    for asked in wanted:
+        path, part, digest = asked.path, asked.part, bytes.fromhex(asked.sha256)
         if path not in declared:
             raise Invalid(f"{path[:200]!r} is not a file of this upload")
         entry = Entry.from_json(declared[path])
@@ -108,8 +107,11 @@ def sign(
             key += f"-{digest.hex()}"
         elif entry.parts[part - 1 : part] != (digest,):
             raise Invalid(f"part {part} of {path[:200]!r} was not declared with this digest")
-        unsigned.append(None if path in row.reused else Wanted(key, entry.size, part, digest, path))
-    if any(is_pack(path) for path, _, _ in wanted):
+        is_there = path in row.reused or (
+            is_pack(path) and asked.patch is not None and earlier.assemble(key, entry.size, digest, asked.patch)
+        )
+        unsigned.append(None if is_there else Wanted(key, entry.size, part, digest, path))
+    if any(is_pack(asked.path) for asked in wanted):
         check_early(ports, row)
     _keep_open(ports, row)
     return sign_parts(ports, upload, unsigned, earlier)

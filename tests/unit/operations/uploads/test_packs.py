@@ -8,16 +8,20 @@ import io
 import random
 import tarfile
 import threading
+import zlib
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 import sqlalchemy as sa
 
 from polyshare.api import Registered, Uploading
 from polyshare.catalogue.tables import files
+from polyshare.client.files.patches import Patcher
 from polyshare.domain.hashing import Digest, digest_bytes, hash_bytes
 from polyshare.domain.listing import Contents, Listed, Listing, member, write
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
@@ -369,3 +373,20 @@ def test_packs_and_their_files_have_a_size_limit() -> None:
     write([Listed("a", 2**30, "0" * 64, "0" * 64, pack=0)], listed)  # a client would read it into memory
     with pytest.raises(TooLarge):
         list(Listing.read(listed))
+
+
+@pytest.mark.parametrize("case", ["right", "private", "shifted", "damaged", "too long"])
+def test_a_patch_replaces_an_upload_only_if_it_gives_the_declared_pack(world: World, tmp_path: Path, case: str) -> None:
+    old = Packed(tmp_path / "old", SMALL)
+    first = old.register(world, visibility="private" if case == "private" else "organisation")
+    changed = min(path for path in SMALL if path.startswith("train/"))
+    new, colleague = Packed(tmp_path / "new", SMALL | {changed: b"other"}), replace(ALICE, subject="colleague")
+    upload = world.post("register_dataset", "/", {"files": new.manifest.to_json()}, colleague)
+    pack = next(source for source in new.sources if source.path == pack_path(0))
+    patcher = Patcher(lambda: (first.id, iter(Listing.read(io.BytesIO(old.sources[-1].read())))))
+    patch = patcher.patch(pack.read(), patcher.ranges(pack))
+    patch.ranges[0].start += case == "shifted"
+    patch.data = {"damaged": b"?", "too long": zlib.compress(bytes(2**25))}.get(case, patch.data)
+    part = {"path": pack.path, "sha256": hashlib.sha256(pack.read()).hexdigest(), "patch": msgspec.to_builtins(patch)}
+    (url,) = world.post("register_dataset", f"/{upload.id}/urls", {"parts": [part]}, colleague).urls
+    assert (url is None) == (case == "right")
