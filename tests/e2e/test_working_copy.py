@@ -189,10 +189,13 @@ def test_the_newest_version_is_never_stale(client, tmp_path):
         files.cat(f"{newest}/a")
 
 
-def test_links_stay_below_a_proxys_prefix(machine):
+def test_links_stay_below_a_proxys_prefix(machine, client):
     url = machine.state["url"].removesuffix("/{function}")
     with httpx.Client(headers={"x-forwarded-prefix": "/tools", "accept": "text/html"}, trust_env=False) as proxy:
         assert proxy.get(url).headers["location"] == "page/"
         page = proxy.get(f"{url}/page/").text
+        proxy.headers["authorization"] = f"Bearer {client.profile.token}"
+        made = proxy.post(f"{url}/hf/api/repos/create", json={"name": "pushed", "organization": "local"}).json()
+    assert made["url"] == f"{url}/tools/hf/local/pushed"
     assert 'href="/tools/page/static/' in page
     assert '="/page/' not in page

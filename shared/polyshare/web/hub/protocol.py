@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from zlib import crc32
 
 from polyshare.settings import function_url
+from polyshare.web.request import forwarded_prefix
 from polyshare.web.route import Call, Content
 
 TAG_FIELDS = {  # metadata fields, and the prefixes of the tags that they become
@@ -27,10 +28,12 @@ def named(call: Call) -> tuple[str, str]:
 
 
 def endpoint(call: Call) -> str:
-    """The client's HF_ENDPOINT, whose host the client names in its request."""
+    """The client's HF_ENDPOINT, whose host and prefix are in its request."""
     settings = call.ports.settings
     function = urlsplit(function_url(settings.public_url or settings.functions_url, "hf"))
-    return function._replace(netloc=call.headers.get("host") or function.netloc).geturl().rstrip("/")
+    prefix = forwarded_prefix(call.headers)
+    path = function.path if function.path.startswith(f"{prefix}/") else prefix + function.path
+    return function._replace(netloc=call.headers.get("host") or function.netloc, path=path).geturl().rstrip("/")
 
 
 def url_of(call: Call, kind: str, name: str) -> str:
