@@ -14,6 +14,7 @@ from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.transport.progress import Silent
+from tests.support import releases
 from tests.support.machine import Machine
 from tests.support.traffic import counting
 
@@ -65,7 +66,7 @@ def test_processes_fetch_into_one_folder(machine, client, tmp_path):
     subprocess.run([sys.executable, "-c", WORKER], env=machine.environ, cwd=tmp_path, check=True)
     for number in range(5):
         assert read(tmp_path / f"shared-{number}") == MANY
-    assert client.verify(tmp_path / "shared-4").verdict == client.verify(tmp_path / "v0").verdict
+    assert client.verify(tmp_path / "shared-4").verdict == "verified"
 
 
 def test_a_file_system_without_locks_works(client, tmp_path, monkeypatch):
@@ -147,6 +148,24 @@ def test_fetch_edit_and_register_the_next_version(machine, client, tmp_path):
         client.fetch("local/cycle", theirs)
     assert read(theirs) == read(mine)
     assert sum(moved.received) < 150_000, "of 1.5 MB"
+
+
+def test_a_released_registry_and_its_folders_work(tmp_path):
+    """It takes no patches, and its client wrote the folder's document."""
+    old = Machine(tmp_path, **releases.environ(releases.RELEASES[2]))
+    try:
+        old.up()
+        old.polyshare("dataset", "add", str(write(tmp_path / "first", MANY)), "--name", "old")
+        for folder in ("mine", "theirs"):
+            old.polyshare("fetch", "local/old", "-o", folder)
+        (write(tmp_path / "mine", {"train/1.txt": "new"}) / "test/2.txt").unlink()
+        with old.client() as client:
+            assert client.add_dataset(tmp_path / "mine").version == 2
+            assert client.fetch("local/old", tmp_path / "theirs").removed == 1
+        assert read(tmp_path / "theirs") == read(tmp_path / "mine")
+        old.polyshare("verify", "theirs")
+    finally:
+        old.clean()
 
 
 def test_a_grown_file_transfers_only_its_new_parts(client, tmp_path):
