@@ -115,8 +115,8 @@ def condition(kind: str, status: str, message: str) -> dict[str, Any]:
 
 
 def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> Outcome:
-    told = ([] if log is None else log).append
-    return follow(kube.api(folder), "w-1-run", LIMITS, patience, cancelled=lambda: False, on_log=told, is_bound=False)
+    on_log = ([] if log is None else log).append
+    return follow(kube.api(folder), "w-1-run", LIMITS, patience, cancelled=lambda: False, on_log=on_log, is_bound=False)
 
 
 def test_place_sizes_the_claim_and_asks_for_the_room_of_the_run(kube: Kube, platform: Platform, tmp_path: Path) -> None:
