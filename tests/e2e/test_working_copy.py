@@ -80,6 +80,7 @@ def test_a_file_system_without_locks_works(client, tmp_path, monkeypatch):
 
 
 def test_an_update_removes_only_the_old_versions_files(client, tmp_path, caplog):
+    caplog.set_level("WARNING", "polyshare")
     old = {"a": "1", "old/b": "2", "edited": "3", "file": "4", "folder/x": "5", "same": "6"}
     new = {"a": "7", "file/part": "8", "folder": "9", "same": "6", "moved/b": "2"}
     first, second = versions(client, tmp_path, "update", old, new)

@@ -40,6 +40,7 @@ def test_patterns(tmp_path, include, exclude, expected):
 
 
 def test_a_program_learns_what_was_left_out(tmp_path, caplog):
+    caplog.set_level("WARNING", "polyshare")
     hash_sources(make(tmp_path, "a.csv", "b.txt", ".env"), default_progress(), Selection(exclude=["*.tpm"]))
     assert caplog.messages == ["--exclude '*.tpm' matches no file", "left out as hidden (--include keeps them): .env"]
     with pytest.raises(Invalid, match="add --exclude"):
