@@ -88,6 +88,7 @@ class Reading(Queries):
         Raises Conflict if an asset has no files.
 
         Args:
+            old: The reference of the earlier asset.
             new: A reference as text, or a folder as a `Path`. Its files are those that registering it would take.
         """
         from polyshare.client.files.download import open_listing
