@@ -19,7 +19,7 @@ module "polyshare" {
 
   create_namespaces = true
   images            = var.images
-  address           = var.address == null ? null : merge(var.address, { class = var.storage.class })
+  address           = one([for given in var.address[*] : merge(given, { class = var.storage.class })])
   domain            = var.domain
   scheme            = var.scheme
   issuer            = var.issuer

@@ -19,7 +19,7 @@ module "polyshare" {
 
   namespaces = var.cloud.namespaces
   images     = var.images
-  address    = var.address == null ? null : merge(var.address, { class = one([for class in kubectl_manifest.volumes : local.class.metadata.name]) })
+  address    = one([for given in var.address[*] : merge(given, { class = one([for class in kubectl_manifest.volumes : local.class.metadata.name]) })])
   domain     = var.domain
   issuer     = { url = var.issuer }
   trust_root = var.trust_root
