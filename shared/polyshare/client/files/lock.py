@@ -66,7 +66,7 @@ def _acquire(path: Path) -> int | None:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         if not os.path.samestat(os.fstat(lock), path.stat()):  # its last holder deleted it
             raise BlockingIOError
-    except OSError as error:
+    except (OSError, ImportError) as error:
         os.close(lock)
         if isinstance(error, BlockingIOError | PermissionError | FileNotFoundError):
             raise BlockingIOError from error
