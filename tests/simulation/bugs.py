@@ -271,7 +271,9 @@ def shared_blobs_erased(cluster: Cluster) -> AbstractContextManager[None]:
 def known_hash_grants_access_to_bytes(cluster: Cluster) -> AbstractContextManager[None]:
     """Anyone who knows a hash can skip the upload, whoever owns the bytes."""
     cluster.wanted = ("_register_dataset",)
-    return method_of(reuse, "readable", lambda caller, now: sa.true())
+    with method_of(reuse, "BY_READER", sa.true()):
+        unchecked = reuse._query.__wrapped__()
+    return method_of(reuse, "_query", lambda: unchecked)
 
 
 def changes_numbered_by_the_catalogue(cluster: Cluster) -> AbstractContextManager[None]:
