@@ -10,6 +10,7 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import audit
+from polyshare.ports import Bucket
 from tests.support.http_world import HttpWorld
 from tests.support.world import READER
 from tests.unit.operations.uploads.test_packs import SMALL, Packed
@@ -62,6 +63,21 @@ def test_archives_are_unavailable_until_they_are_on_the_ledger(http):
         assert len(reply.body) == int(reply.headers["content-length"])
         with tarfile.open(fileobj=io.BytesIO(reply.body)) as archive:
             assert json.load(archive.extractfile("polyshare.json"))["kind"] == kind
+
+
+def test_onnx_waits_while_the_translation_is_being_registered(http, monkeypatch):
+    world, statuses = http.world, []
+    model = world.model(world.dataset().id, parameters={"framework": "scikit-learn"})
+    put = world.ports.store().put
+
+    def ask_and_put(bucket, *arguments, **options):
+        if bucket == Bucket.JOURNAL:
+            statuses.append(http.call("fetch_asset", "GET", f"/{model.id}/onnx.tar", query="wait=0").status)
+        return put(bucket, *arguments, **options)
+
+    monkeypatch.setattr(world.ports.store(), "put", ask_and_put)
+    world.settle()
+    assert set(statuses) == {503}
 
 
 def test_an_archive_waits_for_the_ledger(http):

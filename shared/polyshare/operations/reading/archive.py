@@ -8,7 +8,7 @@ import msgspec
 
 from polyshare.api import AssetDocument, RelativeResult
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Kind, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, State
 from polyshare.domain.manifest import LIST
 from polyshare.errors import Conflict, NotFound, Unavailable
 from polyshare.operations.access import find_content
@@ -56,6 +56,8 @@ def translation_of(ports: Ports, caller: Caller, reference: str) -> str:
     if found.translation is None:
         reasons = (stage.detail for stage in found.stages if stage.stage == "not translated")
         raise Conflict(f"{reference} has no translation: {next(reasons, 'POST /translate makes one of a model')}")
+    if translates and status(ports, caller, found.translation).state in UNACKNOWLEDGED:
+        raise Unavailable(f"the translation of {reference} is being registered: try again")
     return found.translation
 
 
