@@ -22,6 +22,7 @@ from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.seaweedfs.program import find_weed
 
 _ENOUGH_SPACE = 2 * 1024**3  # bytes
+_STORE_RESERVE = 0.01  # of the disk: with less free space, SeaweedFS refuses writes
 _ENOUGH_MEMORY = 1024**3  # bytes
 _OVERDUE = 300.0  # seconds
 _MAX_SKEW = 5.0  # seconds
@@ -103,9 +104,10 @@ def _sandbox(layout: Layout) -> Iterator[Finding]:
 
 def _space(layout: Layout) -> Iterator[Finding]:
     folder = next(path for path in (layout.data, *layout.data.parents) if path.exists())
-    free = shutil.disk_usage(folder).free
-    mend = f"free some space on the disk of {folder}: below {_ENOUGH_SPACE >> 30} GiB, uploads and jobs can fail"
-    yield Finding("disk", free >= _ENOUGH_SPACE, f"{free / 2**30:.1f} GiB free for {layout.data}", mend)
+    disk = shutil.disk_usage(folder)
+    enough = _ENOUGH_SPACE + disk.total * _STORE_RESERVE
+    mend = f"free some space on the disk of {folder}: below {enough / 2**30:.1f} GiB, uploads and jobs can fail"
+    yield Finding("disk", disk.free >= enough, f"{disk.free / 2**30:.1f} GiB free for {layout.data}", mend)
     inodes = os.statvfs(folder)
     few = inodes.f_files > 0 and inodes.f_favail < 100_000
     yield Finding("inodes", not few, f"{inodes.f_favail} free", f"remove files from the disk of {folder}")

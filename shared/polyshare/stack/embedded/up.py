@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from types import FrameType
 
@@ -237,7 +237,8 @@ def main() -> None:
         )
     except PolyshareError as error:
         stamped(error.message)
-        os.write(int(sys.argv[3]), error.message.encode())
+        with suppress(BrokenPipeError):  # `up --detach` reads it only during the start
+            os.write(int(sys.argv[3]), error.message.encode())
         sys.exit(1)
 
 
