@@ -15,6 +15,7 @@ import sysconfig
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 
@@ -58,7 +59,7 @@ def _install(source: Path, home: Path, progress: Callable[[str], None]) -> None:
         python = building / "venv" / "bin" / "python"
         _uv([*sync, "--python", str(python), str(source / LOCK)], progress)
         packages = next((building / "venv" / "lib").glob("python*")) / "site-packages"
-        _compile(python, packages)
+        _compile(python, packages, home.parent)
         wheels = _wheels(packages)
         (building / WHEELS).write_text(json.dumps(wheels))
         make_readable(building)
@@ -71,10 +72,33 @@ def _install(source: Path, home: Path, progress: Callable[[str], None]) -> None:
         raise
 
 
-def _compile(python: Path, packages: Path) -> None:
+def _compile(python: Path, packages: Path, cache: Path) -> None:
     """Write the packages' bytecode, which jobs can't. Without their tests, that is half of the work and of the disk."""
-    options = ["-qq", "-j", "0", "-x", "/site-packages/.*/tests/", "--invalidation-mode", "unchecked-hash"]
-    subprocess.run([python, "-I", "-m", "compileall", *options, packages], check=False)
+    homes = [wheels.parent for wheels in cache.glob(f"[!.]*/{WHEELS}")]
+    others = [other for home in homes for other in home.glob("venv/lib/python*/site-packages")]
+    sources = [path.relative_to(packages) for path in packages.rglob("*.py")]
+    missing = [
+        os.fsencode(packages / source)
+        for source in sources
+        if "tests" not in source.parts[1:] and not _link_bytecode(source, packages, others)
+    ]
+    command = [str(python), "-I", "-m", "compileall", "-qq", "--invalidation-mode", "unchecked-hash", "-i", "-"]
+    cores = len(os.sched_getaffinity(0))
+    with ThreadPoolExecutor(cores) as pool:  # compileall's own workers take only folders
+        shares = [b"\n".join(missing[first::cores]) for first in range(min(cores, len(missing)))]
+        list(pool.map(lambda share: subprocess.run(command, input=share, check=False), shares))
+
+
+def _link_bytecode(source: Path, packages: Path, others: list[Path]) -> bool:
+    """Reuse the bytecode of another environment that links to the same file of uv's cache. False if none does."""
+    for other in others:
+        with contextlib.suppress(OSError):
+            if os.path.samefile(other / source, packages / source):
+                bytecode = source.parent / "__pycache__" / f"{source.stem}.{sys.implementation.cache_tag}.pyc"
+                (packages / bytecode.parent).mkdir(exist_ok=True)
+                os.link(other / bytecode, packages / bytecode)
+                return True
+    return False
 
 
 def make_readable(folder: Path) -> None:

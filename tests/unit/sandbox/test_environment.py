@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import threading
 import zipfile
 from pathlib import Path
@@ -17,6 +18,7 @@ import pytest
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.sandbox import environment, installer
 from polyshare.sandbox.run import ignore_log
+from tests.support import wheels
 from tests.support.paths import CACHE, ROOT
 
 ENVIRONMENTS = ROOT / "shared" / "environments"
@@ -181,13 +183,38 @@ def test_installation_that_was_killed_leaves_nothing(tmp_path: Path) -> None:
     assert set(os.listdir(tmp_path)) - {installer.PACKAGES} == {"source", "home"}
 
 
-@pytest.mark.slow
+def test_environments_share_the_bytecode_of_equal_wheels(tmp_path, monkeypatch):
+    monkeypatch.setenv("UV_FIND_LINKS", str(tmp_path))
+    monkeypatch.setenv("UV_NO_INDEX", "1")
+    hashes = {one: hashlib.sha256(wheels.make(tmp_path, "probe", one).read_bytes()).hexdigest() for one in ("1", "2")}
+
+    def install(name, version):
+        source, home = tmp_path / name, tmp_path / "cache" / name
+        source.mkdir()
+        (source / "requirements.txt").write_text(f"probe=={version} --hash=sha256:{hashes[version]}\n")
+        installer.install(source, home, ignore_log)
+        program = "import probe; print(probe.VERSION, probe.main.__code__.co_filename == probe.__file__)"
+        assert subprocess.check_output([home / "venv/bin/python", "-BIc", program], text=True) == f"{version} True\n"
+        (bytecode,) = home.rglob("probe.*.pyc")
+        return bytecode
+
+    first, other, same = install("first", "1"), install("other", "2"), install("same", "1")
+    assert same.samefile(first)
+    assert not other.samefile(first)
+    first.unlink()  # as during a removal
+    same.unlink()
+    assert install("again", "1").stat().st_nlink == 1
+
+
 def test_environment_is_discarded_if_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Truncated bytecode would otherwise go unnoticed until a job fails."""
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4096))
+    source = tmp_path / "source"
+    source.mkdir()
+    (source / "requirements.txt").write_text("")
     with pytest.raises(Unavailable, match="is full: free some space"):
-        environment.prepare(environment.resolve("uv:gate"), tmp_path)
-    assert set(os.listdir(tmp_path)) == {environment.SOURCES, installer.PACKAGES}
+        installer.install(source, tmp_path / "home", ignore_log)
+    assert set(os.listdir(tmp_path)) - {installer.PACKAGES} == {"source"}
 
 
 def test_prepared_environment_lists_its_wheels_and_is_reused() -> None:
