@@ -48,7 +48,7 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         new.clean()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_erasure_after_a_restore_keeps_inbox_files_that_were_never_registered(tmp_path):
     old, new = Machine(tmp_path), Machine(tmp_path, tmp_path / "restored")
     try:

@@ -102,6 +102,7 @@ def test_runs_are_registered_with_their_metadata(stack: Machine, tmp_path: Path)
     assert best["fields"] == {"accuracy": 0.75, "parameter_factor": 3}
 
 
+@pytest.mark.exhaustive
 def test_a_registry_is_imported_with_versions_and_aliases(stack: Machine, tmp_path: Path) -> None:
     assert run(stack, tmp_path, REGISTER) == [14, 21, 21, 14, 14]
     other = {"MLFLOW_TRACKING_URI": f"sqlite:///{tmp_path}/mlflow.db"}

@@ -23,8 +23,10 @@ SAVED_WITH = {
     2024: "scikit-learn==1.5.2 xgboost-cpu==2.1.1 lightgbm==4.5.0 numpy==2.1.3 pandas==2.2.3 skops==0.10.0",
 }
 CASES = [
-    pytest.param(2024, "pipeline.z", marks=pytest.mark.slow),
-    *(pytest.param(2024, file, marks=pytest.mark.exhaustive) for file in ("calibrated.gz", "xgboost.booster")),
+    *(
+        pytest.param(2024, file, marks=pytest.mark.exhaustive)
+        for file in ("pipeline.z", "calibrated.gz", "xgboost.booster")
+    ),
     *(
         pytest.param(2023, file, marks=pytest.mark.exhaustive)
         for file in ("forest.skops", "hist.bz2", "xgboost.pickle", "xgboost.deprecated", "lightgbm.xz")

@@ -213,7 +213,7 @@ def test_restart_keeps_all_data(machine: Machine) -> None:
     assert machine.assets() == before
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_lost_database_is_rebuilt(machine: Machine) -> None:
     before = machine.assets()
     machine.polyshare("down")

@@ -88,7 +88,10 @@ def test_files_already_stored_are_not_uploaded_again(stack: Machine, tmp_path: P
     assert (tmp_path / "out" / "renamed").stat().st_size == 40 * MIB
 
 
-@pytest.mark.parametrize(("ended_by", "status"), [(signal.SIGINT, 130), (signal.SIGKILL, -signal.SIGKILL)])
+@pytest.mark.parametrize(
+    ("ended_by", "status"),
+    [pytest.param(signal.SIGINT, 130, marks=pytest.mark.exhaustive), (signal.SIGKILL, -signal.SIGKILL)],
+)
 def test_interrupted_upload_resumes(stack: Machine, tmp_path: Path, ended_by: signal.Signals, status: int) -> None:
     name = f"interrupted-{ended_by.name.lower()}"
     _write(tmp_path / "large", 640 * MIB, seed=ended_by)

@@ -57,6 +57,7 @@ def test_semicolon_file_from_excel(stack, tmp_path):
         assert "wrong.csv has no column 'town'" in done.stdout + done.stderr
 
 
+@pytest.mark.exhaustive
 def test_parquet_files_with_a_label_like_a_formula(stack, tmp_path):
     rows = changed(ROWS, "late", lambda late: "=1+1" if late == "yes" else late)
     files = {

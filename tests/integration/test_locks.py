@@ -2,6 +2,7 @@
 
 import itertools
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -17,6 +18,7 @@ pytestmark = pytest.mark.slow
 def resolve(source: Path, python: str, platform: str, *options: str) -> None:
     command = [str(ROOT / ".venv/bin/uv"), "pip", "compile", "-q", "--only-binary", ":all:", *options]
     command += ["--no-binary", "jsonpath-rw"]  # of a tool for the tests: it has only a source distribution
+    command += ["--python", sys.executable]  # or uv would try every Python on PATH
     command += ["--python-version", python, "--python-platform", platform, str(source)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stderr

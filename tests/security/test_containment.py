@@ -103,6 +103,7 @@ def test_hostile_training_fails_with_its_reason(
     assert reason in completion["reason"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name", STEADY)
 def test_hostile_training_slows_other_work_at_most_twofold(
     name: str, platform: Platform, sklearn: str, runner: LocalRunner, tmp_path: Path

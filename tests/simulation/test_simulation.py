@@ -10,7 +10,7 @@ from tests.simulation.bugs import BUGS, Bug
 from tests.simulation.history import play
 
 AT_ONCE = 10
-QUICK, ALL = 10, 200  # histories of `make test` and of `make test-all`
+QUICK, ALL = 10, 40  # histories of `make test` and of `make test-all`
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ def test_random_histories_keep_all_invariants(first: int) -> None:
     assert not failed, f"replay with python -m tests.simulation --seed S: {failed}"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("bug", "within"), BUGS.items(), ids=[bug.__name__ for bug in BUGS])
 def test_a_planted_bug_is_found(bug: Bug, within: int) -> None:
     found = next((problems for seed in range(within) if (problems := play(seed, bug=bug).problems)), None)

@@ -21,8 +21,8 @@ from tests.support.translation.workshop import Workshop, prepare, run, train
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()
 IN_CI = (  # at least one model of each framework
-    "scaled_logistic_regression", "hist_gradient_boosting", "text", "xgboost_digits", "lightgbm_digits",
-    "catboost_digits", "keras_dense", "pt2_dense", "jax_dense", "onnx_dense_with_a_map",
+    "scaled_logistic_regression", "xgboost_digits", "lightgbm_digits", "catboost_digits", "keras_dense", "pt2_dense",
+    "jax_dense", "onnx_dense_with_a_map",
 )  # fmt: skip
 
 

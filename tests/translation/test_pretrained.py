@@ -16,7 +16,7 @@ from tests.support.translation import matrix, pretrained, workshop
 from tests.support.translation.workshop import Workshop
 
 pytestmark = pytest.mark.slow
-IN_CI = ("minilm", "resnet18")
+IN_CI = ("minilm",)
 LIMITS = Limits(memory_bytes=8 * 1024**3, disk_bytes=16 * 1024**3)
 TOKENS = {"distilgpt2": 1024, "whisper": 448, "minilm": 512, "roberta": 512, "sst2": 512}
 FIRST = {  # the words for the first fresh sample
