@@ -22,7 +22,7 @@ from polyshare.errors import Mismatch, Unavailable
 from polyshare.transport.connections import Connections, body_of
 from polyshare.transport.hashing import OnBytes
 
-ATTEMPTS = 5
+ATTEMPTS = 7  # their pauses last half a minute: the embedded store is down during a purge
 SLOWEST = 8 * 1024  # bytes a second
 _BLOCK = 1024 * 1024  # bytes per read
 _LATER = frozenset({400, 408, 429, 500, 502, 503, 504})
@@ -179,4 +179,4 @@ def _give_up_or_wait(connections: Connections, attempt: int, what: str, error: E
         raise Unavailable(
             f"{what} failed {ATTEMPTS} times: {str(error) or type(error).__name__}. Run the same command to resume"
         ) from error
-    connections.pause(min(8.0, connections.first_pause * 4**attempt))
+    connections.pause(connections.first_pause * min(4**attempt, 32))

@@ -67,6 +67,21 @@ def test_interrupted_upload_is_retried_and_counted_once(
     assert sum(moved) == len(DATA)
 
 
+def test_an_upload_outlasts_a_store_that_is_down_for_25_seconds(store, file, fault, monkeypatch):
+    connections, pauses = Connections(), []
+    monkeypatch.setattr(connections, "pause", pauses.append)
+
+    def down(handler, body):
+        if sum(pauses) + 8 < 25:
+            store.faults.append(down)
+        fault["status"](502)(handler, body)
+
+    store.faults.append(down)
+    put_part(connections, store.url + "/x", checksum(DATA), file, len(DATA), 1)
+    assert store.objects["/x"] == DATA
+    assert 25 <= sum(pauses) < 35
+
+
 def test_closed_keep_alive_connection_is_reopened(
     store: Any, connections: Connections, file: Path, fault: dict[str, Any]
 ) -> None:
@@ -97,7 +112,7 @@ def test_expired_url_raises_expired(store: Any, connections: Connections, file: 
 def test_upload_to_a_silent_store_times_out(store: Any, file: Path, fault: dict[str, Any]) -> None:
     connections = Connections(idle=0.2, pause=0.01)
     store.faults += [lambda handler, body: time.sleep(0.6)] * 20
-    with pytest.raises(Unavailable, match="failed 5 times"):
+    with pytest.raises(Unavailable, match="failed 7 times"):
         put_part(connections, store.url + "/x", checksum(DATA), file, len(DATA), 1)
 
 
