@@ -11,6 +11,7 @@ from polyshare.sandbox.gpus import gpus
 from polyshare.stack.doctor.gpu import try_inference, try_training
 from tests.support.machine import Machine
 from tests.support.paths import CACHE
+from tests.support.translation import workshop
 
 
 @pytest.mark.slow
@@ -33,3 +34,20 @@ def test_training_learns_and_never_falls_back_to_the_cpu() -> None:
     finding = try_training((Path("/dev/null"),), CACHE, print)
     assert not finding.well
     assert "NVIDIA" in finding.found or "CUDA" in finding.found
+
+
+@pytest.mark.slow
+def test_the_built_in_trainer_never_falls_back_to_the_cpu() -> None:
+    program = f"""
+import os, sys
+sys.path.insert(0, {str(workshop.prepare("uv:torch").programs)!r})
+os.environ |= {{"SM_NUM_GPUS": "1", "CUDA_VISIBLE_DEVICES": ""}}
+import data, train
+try:
+    train._device()
+except data.Refused as error:
+    print(error)
+"""
+    said = workshop.run("uv:torch", "-c", program)
+    assert "polyshare doctor --gpu" in said
+    assert "NVIDIA" in said or "CUDA" in said

@@ -6,6 +6,7 @@ metrics.json.
 
 from __future__ import annotations
 
+import os
 import shutil
 from typing import Any
 
@@ -33,7 +34,7 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
         "classifies": plan.classifies,
         **({"size": rows.x.shape[2]} if rows.x.ndim == 4 else {}),
     }
-    device = "cuda" if torch.cuda.is_available() else "cpu"
+    device = _device()
     model = (mlp.ConvNet if "size" in arguments else mlp.MLP)(**arguments).to(device)
     model.mean.copy_(torch.from_numpy(rows.mean))
     model.deviation.copy_(torch.from_numpy(rows.deviation))
@@ -86,6 +87,18 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
         "arguments": arguments,
     }
     return lambda x: _answers(model, x), description
+
+
+def _device() -> str:
+    """Raises Refused if the training has a GPU that PyTorch can't use."""
+    if not int(os.environ.get("SM_NUM_GPUS", "0")):
+        return "cpu"
+    try:
+        torch.cuda.init()
+    except (RuntimeError, AssertionError) as error:  # the latter from a build without CUDA
+        advice = "check the machine with polyshare doctor --gpu, or train without --gpus"
+        raise data.Refused(f"PyTorch can't use the GPU: {advice}. It says: {error}") from error
+    return "cuda"
 
 
 def _answers(model: mlp.MLP, x: np.ndarray) -> np.ndarray:
