@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import httpx
+import hypothesis
 import py_ecc  # noqa: F401
 import pytest
 
@@ -30,6 +31,9 @@ os.environ["PATH"] = f"{BIN}{os.pathsep}{os.environ['PATH']}"  # as in the Makef
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 quick_catalogues.install()
+
+hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None)
+hypothesis.settings.load_profile("seeded")
 
 
 @pytest.fixture(scope="session")

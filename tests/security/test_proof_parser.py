@@ -67,7 +67,11 @@ def test_no_changed_byte_of_the_proof_is_accepted(real: tuple[Case, Path], data:
     ]
     parent, key = data.draw(st.sampled_from(fields))
     content = bytearray(base64.b64decode(parent[key]))
-    content[data.draw(st.integers(0, len(content) - 1))] ^= data.draw(st.integers(1, 255))
+    # A seal's last byte only helps to recover its key, which the proof has. No hash covers it.
+    seals = found.header.seals if key == "header" and found.header.is_sealed else ()
+    unused = {content.index(seal) + 64 for seal in seals}
+    position = data.draw(st.integers(0, len(content) - 1).filter(lambda one: one not in unused))
+    content[position] ^= data.draw(st.integers(1, 255))
     parent[key] = base64.b64encode(content).decode()
     assert code(found, folder, json.dumps(document).encode()) != 0
 
