@@ -29,13 +29,13 @@ PYTEST := $(BIN)/pytest -n auto --dist loadfile --no-loadscope-reorder --max-wor
 # The quick tests often wait for processes that they start: on small machines, two workers share a core.
 WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n)))
 
-test: setup-dev test-contracts-quick  ## the quick tests: about 5 minutes on 2 cores
+test: setup-dev test-contracts-quick  ## the quick tests: about 10 minutes on 2 cores
 	$(PYTEST) -n $(WORKERS)
 
 test-slow: setup-dev  ## only the slow tests, with a translated model of each framework
 	$(PYTEST) -m 'slow and not exhaustive' --timeout 900
 
-test-all: setup-dev test-contracts-quick  ## the quick and the slow tests: about 45 minutes on 2 cores
+test-all: setup-dev test-contracts-quick  ## the quick and the slow tests: about 55 minutes on 2 cores
 	$(PYTEST) -m 'not exhaustive' --timeout 900
 
 test-exhaustive: setup-dev  ## the tests that make test-all leaves out (TESTS=… selects some)

@@ -47,6 +47,7 @@ def test_stopped_component_is_reported_and_work_resumes_afterwards(
     _check_dataset(stack, before, tmp_path / "before")
 
 
+@pytest.mark.exhaustive
 def test_datasets_registered_without_the_chain_are_anchored_later(stack: Machine, folder: Path, tmp_path: Path) -> None:
     stack.polyshare("dataset", "add", str(folder), "--name", "early")
     stack.polyshare("status", "local/early", "--follow")
@@ -79,6 +80,7 @@ def small_disk(tmp_path: Path) -> Iterator[Machine]:
         subprocess.run(["umount", "--lazy", str(data)], check=True, timeout=30)
 
 
+@pytest.mark.exhaustive
 def test_full_disk_loses_no_acknowledged_data(small_disk: Machine, folder: Path, tmp_path: Path) -> None:
     before = small_disk.json("dataset", "add", str(folder), "--name", "before")["id"]
     filler = small_disk.layout.data / "filler"

@@ -104,7 +104,9 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
     made.clean()
 
 
-@pytest.mark.parametrize("crash", ["never", pytest.param("after erase", marks=pytest.mark.exhaustive), "while purging"])
+@pytest.mark.parametrize(
+    "crash", ["never", *(pytest.param(one, marks=pytest.mark.exhaustive) for one in ("after erase", "while purging"))]
+)
 def test_nothing_is_left_after_down(machine: Machine, crash: str) -> None:
     machine.up()
     kept, erased = Datasets(machine, "kept"), Datasets(machine, "erased")

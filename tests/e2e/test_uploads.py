@@ -116,6 +116,7 @@ def test_interrupted_upload_resumes(stack: Machine, tmp_path: Path, ended_by: si
     subprocess.run(["cmp", tmp_path / "large", tmp_path / "out" / "large"], check=True, timeout=120)
 
 
+@pytest.mark.exhaustive
 def test_interrupted_download_resumes(stack: Machine, tmp_path: Path) -> None:
     _write(tmp_path / "large", 480 * MIB, seed=77)
     stack.polyshare("dataset", "add", str(tmp_path / "large"), "--name", "fetched-twice")

@@ -81,6 +81,7 @@ def test_imported_model_finds_its_columns_by_name(stack, tmp_path):
     assert [row["label"] for row in found] == [row[4] for row in NEW]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.timeout(1800)
 def test_folder_of_jpeg_files(stack, tmp_path):
     model, printed = main_job(stack, tmp_path, photos(120), "--image", "uv:torch", "--param", "max_iter=15")

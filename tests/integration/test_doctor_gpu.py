@@ -36,7 +36,7 @@ def test_training_learns_and_never_falls_back_to_the_cpu() -> None:
     assert "NVIDIA" in finding.found or "CUDA" in finding.found
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_built_in_trainer_never_falls_back_to_the_cpu() -> None:
     program = f"""
 import os, sys

@@ -25,7 +25,7 @@ def listed(capsys: pytest.CaptureFixture[str]) -> dict[str, Any]:
     return {e["name"]: e for e in json.loads(capsys.readouterr().out)["environments"]}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_installed_environment_is_listed_with_its_size(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
