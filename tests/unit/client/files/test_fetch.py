@@ -28,6 +28,7 @@ from polyshare.transport import packs
 from polyshare.transport.connections import Connections
 from polyshare.transport.folder import hash_sources, pack
 from polyshare.transport.progress import Silent
+from polyshare.transport.transfer import ATTEMPTS
 from polyshare.verify.document import PARTIAL
 from tests.fakes.ledger import FakeLedger
 from tests.support.proven_world import World
@@ -102,7 +103,7 @@ def test_interrupted_download_resumes_with_verified_parts(
     store: Any, registry: Any, client: Client, tmp_path: Path, fault: dict[str, Any]
 ) -> None:
     made = document(registry, {"large.bin": LARGE})
-    store.faults += [store.answer, store.answer, *[fault["status"](500)] * 5]
+    store.faults += [store.answer, store.answer, *[fault["status"](500)] * ATTEMPTS]
     with pytest.raises(errors.Unavailable):
         run(client, made, tmp_path / "out")
     assert files_in(tmp_path / "out").keys() == {p.relative_to(tmp_path / "out").as_posix() for p in partial(tmp_path)}
@@ -117,7 +118,7 @@ def test_interrupted_download_needs_room_only_for_the_rest(
 ) -> None:
     made = document(registry, {"large.bin": LARGE})
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=len(LARGE)))
-    store.faults += [store.answer, store.answer, *[fault["status"](500)] * 5]
+    store.faults += [store.answer, store.answer, *[fault["status"](500)] * ATTEMPTS]
     with pytest.raises(errors.Unavailable, match="500"):
         run(client, made, tmp_path / "out")
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=SMALLEST_PART - 1))
@@ -134,7 +135,7 @@ def test_damaged_partial_file_is_downloaded_again(
     store: Any, registry: Any, client: Client, tmp_path: Path, fault: dict[str, Any]
 ) -> None:
     made = document(registry, {"large.bin": LARGE})
-    store.faults += [store.answer, store.answer, *[fault["status"](500)] * 5]
+    store.faults += [store.answer, store.answer, *[fault["status"](500)] * ATTEMPTS]
     with pytest.raises(errors.Unavailable):
         run(client, made, tmp_path / "out")
     (left,) = partial(tmp_path)
