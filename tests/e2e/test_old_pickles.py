@@ -23,14 +23,8 @@ SAVED_WITH = {
     2024: "scikit-learn==1.5.2 xgboost-cpu==2.1.1 lightgbm==4.5.0 numpy==2.1.3 pandas==2.2.3 skops==0.10.0",
 }
 CASES = [
-    *(
-        pytest.param(2024, file, marks=pytest.mark.exhaustive)
-        for file in ("pipeline.z", "calibrated.gz", "xgboost.booster")
-    ),
-    *(
-        pytest.param(2023, file, marks=pytest.mark.exhaustive)
-        for file in ("forest.skops", "hist.bz2", "xgboost.pickle", "xgboost.deprecated", "lightgbm.xz")
-    ),
+    *((2024, file) for file in ("pipeline.z", "calibrated.gz", "xgboost.booster")),
+    *((2023, file) for file in ("forest.skops", "hist.bz2", "xgboost.pickle", "xgboost.deprecated", "lightgbm.xz")),
 ]
 TRAIN = """
 import joblib
@@ -40,6 +34,7 @@ joblib.dump(RandomForestClassifier(5, max_depth=2).fit(*load_iris(return_X_y=Tru
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("year", "file"), CASES)
 def test_a_model_runs_with_the_version_that_saved_it(stack: Machine, tmp_path: Path, year: int, file: str) -> None:
     real_data.install()
