@@ -38,8 +38,11 @@ hypothesis.settings.load_profile("seeded")
 
 @pytest.fixture(scope="session")
 def stack(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    """A running stack, shared by all tests that do not stop it."""
-    machine = Machine(tmp_path_factory.mktemp("stack"))
+    """A running stack, shared by all tests that do not stop it.
+
+    Its erasures don't settle: their purge would stop the store during another test, 20 minutes later.
+    """
+    machine = Machine(tmp_path_factory.mktemp("stack"), POLYSHARE_HUNG_SECONDS="86400")
     try:
         machine.up()
         yield machine
