@@ -19,7 +19,8 @@ class Instance(Served):
     def __init__(self, name, environ, folder):
         port, log = free_port(), folder / f"{name}.log"
         command = ["functions-framework", "--source", ROOT / f"functions/{name}/handler.py", "--target", name]
-        environ = {**environ, "HOST": "127.0.0.1", "PORT": str(port)}
+        (home := folder / name).mkdir()  # instances share no files: gunicorn has a socket there
+        environ = {**environ, "HOME": str(home), "HOST": "127.0.0.1", "PORT": str(port)}
         with log.open("wb") as output:
             process = subprocess.Popen(command, env=environ, stdout=output, stderr=output, process_group=0)
         super().__init__(f"http://127.0.0.1:{port}", process, log)
