@@ -18,7 +18,7 @@ import pytest
 
 from polyshare.sandbox import bubblewrap, host
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Mount, Run
+from polyshare.sandbox.run import HOME, Mount, Prepared, Run
 from tests.support.paths import ROOT
 from tests.support.sandbox_attacks import ATTACKS, Ended, attack, bare
 
@@ -185,6 +185,22 @@ def test_run_has_the_priority_of_its_caller(tmp_path: Path) -> None:
         "session = '/proc/self/autogroup'\nassert not os.path.exists(session) or 'nice 0' in open(session).read()"
     )
     finished = bubblewrap.probe().run(Run(bare(), (os.path.realpath(sys.executable), "-c", code), log=tmp_path / "log"))
+    assert finished.status == "done", finished.reason
+
+
+def test_run_has_time_zones(tmp_path: Path) -> None:
+    code = "import datetime, zoneinfo; print(datetime.datetime(2024, 7, 1, tzinfo=zoneinfo.ZoneInfo('Europe/Berlin')))"
+    run = Run(bare(), (os.path.realpath(sys.executable), "-S", "-c", code), log=tmp_path / "log")
+    finished = bubblewrap.probe().run(run)
+    assert run.log.read_text() == "2024-07-01 00:00:00+02:00\n", finished.reason
+
+
+@pytest.mark.parametrize("prefix", ["/tmp/conda/envs/a", f"{HOME}/conda"])
+def test_python_may_be_below_a_scratch_folder(tmp_path: Path, prefix: str) -> None:
+    python = Path(sys.executable).resolve()
+    mounts = [Mount(python.parents[1] / name, f"{prefix}/{name}") for name in ("bin", "lib")]
+    moved = Prepared("uv:moved", (*host.python_mounts(), *mounts), f"{prefix}/bin/{python.name}")
+    finished = bubblewrap.probe().run(Run(moved, ("python", "-c", "import json"), log=tmp_path / "log"))
     assert finished.status == "done", finished.reason
 
 

@@ -132,7 +132,8 @@ class Bubblewrap:
             own = stack.enter_context(_scratch(run.log.parent))
             temporary, home = own / "tmp", own / "home"
             for folder in (temporary, home):
-                folder.mkdir(mode=0o700)
+                folder.mkdir()
+                folder.chmod(0o711)  # Python may be mounted below it, and starts before the switch of the uid
             writable = [mount.host for mount in run.mounts if mount.writable]
             if uid:
                 for folder in (temporary, home, *writable):
@@ -162,10 +163,11 @@ class Bubblewrap:
             fds = [info_out, alive]
 
             def pass_on(data: bytes) -> str:
-                fd = os.memfd_create("polyshare", os.MFD_CLOEXEC)
+                """A descriptor for reading `data`, at most 4 KiB. A pipe, since conda's Python has no memfd_create."""
+                fd, end = os.pipe2(os.O_CLOEXEC)
                 inherited.callback(os.close, fd)
-                os.write(fd, data)
-                os.lseek(fd, 0, os.SEEK_SET)
+                with open(end, "wb") as pipe:
+                    pipe.write(data)
                 fds.append(fd)
                 return str(fd)
 
@@ -220,13 +222,11 @@ class Bubblewrap:
         for device in run.devices:
             yield from ("--dev-bind", str(device), str(device))
         yield from ("--remount-ro", "/dev")
-        ordered = sorted((*run.environment.mounts, *mounts), key=lambda mount: mount.inside)
-        above = {str(folder) for mount in ordered for folder in Path(mount.inside).parents}
-        for folder in sorted(above - {"/", "/usr", "/proc", "/dev", "/tmp", "/dev/shm"}):  # noqa: S108
-            yield from ("--perms", "0755", "--dir", folder)  # bubblewrap's own folders are closed to other uids
         for name, text in host.accounts(inner).items():
             yield from ("--perms", "0444", "--ro-bind-data", pass_on(text.encode()), f"/etc/{name}")
-        for mount in ordered:
+        for mount in sorted((*run.environment.mounts, *mounts), key=lambda mount: mount.inside):
+            for folder in reversed(Path(mount.inside).parents[:-1]):
+                yield from ("--perms", "0755", "--dir", str(folder))  # bubblewrap's own are closed to other uids
             yield from ("--bind" if mount.writable else "--ro-bind", str(mount.host), mount.inside)
         yield from ("--remount-ro", "/", "--chdir", "/")
         filtered = seccomp.filter_for()

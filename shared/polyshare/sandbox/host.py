@@ -24,13 +24,13 @@ def system_links() -> dict[str, str]:
 
 
 def python_mounts() -> tuple[Mount, ...]:
-    """Mounts of the running Python and its standard library, at the same paths.
+    """Mounts of the running Python, its standard library and conda's time zones, at the same paths.
 
     Not of their whole prefix: it can be ~/.local, where the registry keeps its secrets.
     """
     prefixes = {Path(prefix).resolve() for prefix in (sys.base_prefix, sys.base_exec_prefix)}
     outside = sorted(prefix for prefix in prefixes if not prefix.is_relative_to("/usr"))
-    folders = [prefix / name for prefix in outside for name in ("bin", "include", "lib", "lib64")]
+    folders = [prefix / name for prefix in outside for name in ("bin", "include", "lib", "lib64", "share/zoneinfo")]
     return tuple(Mount(folder, str(folder)) for folder in folders if folder.is_dir())
 
 
