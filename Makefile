@@ -116,6 +116,7 @@ LOCK := $(BIN)/uv pip compile -q --universal --generate-hashes --no-emit-index-u
 # From conda-forge, for the tests. `make setup` installs bubblewrap alone, where the system has none.
 PROGRAMS := bubblewrap caddy 'nodejs 24.*' postgresql $(if $(filter x86_64,$(shell uname -m)),minio-server)
 TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' terraform-provider-http go-nocgo
+CI_PYTHON := 'python 3.11.*'
 TERRAFORM := $(CURDIR)/.make/terraform
 
 lock: .make/dev  ## resolve requirements/*.txt anew
@@ -131,7 +132,15 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster --extra tables -o requirements/functions.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
-	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS)
+	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS) $(CI_PYTHON)
+
+# CI's Python, from conda-forge. It needs about 30% less CPU than a build without optimisations, such as pyenv's.
+.make/conda-python: requirements/programs.py requirements/programs-linux-64.lock
+	@echo "installing Python"
+	@$(PYTHON) -m venv .make/installer
+	@.make/installer/bin/pip install -q --disable-pip-version-check --require-hashes -r requirements/programs.txt
+	@.make/installer/bin/python requirements/programs.py $@ $(CI_PYTHON)
+	@touch $@
 
 .make/uv: requirements/setup.txt
 	@mkdir -p .make
