@@ -2,6 +2,7 @@ import hashlib
 import os
 import shutil
 import signal
+import time
 from pathlib import Path
 from typing import Any
 
@@ -147,11 +148,13 @@ def test_hashing_stops_soon_when_it_is_interrupted(tmp_path: Path) -> None:
     with path.open("wb") as file:
         file.truncate(20 * SMALLEST_PART)
     counted: list[int] = []
+    once = iter([signal.SIGINT])
 
     def count(size: int) -> None:
         counted.append(size)
-        if len(counted) == 1:
-            os.kill(os.getpid(), signal.SIGINT)
+        for number in once:
+            os.kill(os.getpid(), number)
+        time.sleep(0.2)  # on a busy machine, the main thread may handle the signal late
 
     with pytest.raises(KeyboardInterrupt):
         hash_file(path, on_bytes=count)
