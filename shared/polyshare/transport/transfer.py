@@ -103,6 +103,7 @@ def get_part(
     whole = length == size and not offset
     what, meter = f"part {part} of {what}", _Meter(length, on_bytes)
     ranged = {} if whole else {"Range": f"bytes={offset + start}-{offset + start + length - 1}"}
+    was_wrong = False
     for attempt in range(ATTEMPTS):
         meter.restart()
         try:
@@ -117,8 +118,9 @@ def get_part(
                 target.seek(start)
                 if sha256 in (None, _receive(response, target, meter)):
                     return
-            if attempt:
+            if was_wrong or attempt + 1 == ATTEMPTS:
                 raise Mismatch(f"the store sent wrong bytes for {what}")
+            was_wrong = True
         except (OSError, httpx.TransportError) as error:
             _give_up_or_wait(connections, attempt, f"receiving {what}", error)
 

@@ -148,6 +148,18 @@ def test_downloads_with_wrong_content_are_refused(
         download(store.url + "/x", tmp_path / "got", digest_bytes(DATA), connections=connections)
 
 
+@pytest.mark.parametrize("outages", [0, 1, ATTEMPTS - 1])
+def test_wrong_bytes_are_fetched_again_while_attempts_remain(store, connections, file, fault, outages):
+    store.objects["/x"] = DATA
+    store.faults += [fault["status"](503)] * outages + [lambda handler, _: fault["reply"](handler, 200, DATA[::-1])]
+    if outages + 1 == ATTEMPTS:
+        with pytest.raises(Mismatch, match="wrong bytes"):
+            download(store.url + "/x", file, digest_bytes(DATA), connections=connections)
+    else:
+        download(store.url + "/x", file, digest_bytes(DATA), connections=connections)
+        assert file.read_bytes() == DATA
+
+
 def test_wrong_part_digests_are_refused_before_any_request(
     store: Any, connections: Connections, tmp_path: Path
 ) -> None:
