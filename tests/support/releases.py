@@ -14,6 +14,16 @@ RELEASES = {  # the commit that released each format
     1: "298dfcf2e5e770ffd55c2377dba8984285aa3f9f",
     2: "2ee372d9c5afbdbc438b8173f1ac55e6842118b3",
 }
+_REPAIRS = {
+    # At nice 19, jobs starve beside other tests.
+    '_OUTSIDE, "19",': '_OUTSIDE, "0",',
+    # conda's Python lacks this function.
+    'os.memfd_create("polyshare", os.MFD_CLOEXEC)': '__import__("ctypes").CDLL(None).memfd_create(b"polyshare", 1)',
+    # The checkout, and so CI's Python, may be below /tmp.
+    "folder.mkdir(mode=0o700)": "folder.mkdir(); folder.chmod(0o711)",
+    "for mount in ordered:\n": "for mount in ordered:\n            for one in Path(mount.inside).parents[-2::-1]:"
+    ' yield from ("--perms", "0755", "--dir", str(one))\n',
+}
 
 
 def checkout(commit: str) -> Path:
@@ -26,7 +36,7 @@ def checkout(commit: str) -> Path:
             archive = _archive(commit)
             draft = Path(tempfile.mkdtemp(dir=folder.parent))
             subprocess.run(["tar", "-x", "-C", draft], input=archive, timeout=120, check=True)
-            _use_normal_priority(draft)
+            _repair_sandbox(draft)
             draft.rename(folder)
     return folder
 
@@ -37,10 +47,11 @@ def environ(commit: str) -> dict[str, str]:
     return {"PYTHONPATH": f"{folder / 'shared'}{os.pathsep}{folder}"}
 
 
-def _use_normal_priority(folder: Path) -> None:
-    """The only change to a release: the first two run jobs at nice 19, where they starve beside other tests."""
+def _repair_sandbox(folder: Path) -> None:
+    """The only changes to a release. They concern how its jobs start, not what it stores or answers."""
     for path in folder.glob("shared/polyshare/**/bubblewrap.py"):
-        path.write_text(path.read_text().replace('_OUTSIDE, "19",', '_OUTSIDE, "0",'))
+        for old, new in _REPAIRS.items():
+            path.write_text(path.read_text().replace(old, new))
 
 
 def _archive(commit: str) -> bytes:
