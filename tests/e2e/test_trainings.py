@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from polyshare.errors import Unavailable
 from tests.support.machine import Machine, wait_until
 
 pytestmark = pytest.mark.slow
@@ -78,6 +79,8 @@ def test_cancelled_training_ends_within_seconds(stack: Machine, dataset: str, co
     command = ("model", "add", "--dataset", dataset, "--image", "uv:sklearn", "--source", code)
     model = stack.json(*command, "--param", "seconds=600")["id"]
     wait_until(lambda: "started" in stack.json("status", model)["log_tail"], 60)
+    with stack.client() as client, pytest.raises(Unavailable, match="still running after 1 seconds"):
+        list(client.follow(model, seconds=1))
     begun = time.monotonic()
     stack.polyshare("cancel", model)
     status = stack.json("status", model, expect=1)

@@ -13,7 +13,7 @@ from polyshare.errors import (
     Invalid,
 )
 
-_NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]{1,9})?")
+_NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 
 Auth = Literal["user", "anyone", "job", "platform"]  # platform: see notifiers.check_notifier
 
@@ -47,7 +47,7 @@ class Call:
 
     def integer(self, name: str, default: int, *, maximum: int) -> int:
         """An integer from 0 to `maximum` in the query string. Raises Invalid."""
-        if "." in self.query.get(name, ""):
+        if any(mark in self.query.get(name, "") for mark in ".eE"):
             raise Invalid(f"query parameter {name} is not an integer")
         return int(self.number(name, default, maximum=maximum))
 

@@ -427,6 +427,7 @@ def test_unknown_url_is_not_found(http: HttpWorld, path: str) -> None:
         ("query_status", "/acme%2Fdigits", "wait="),
         ("query_status", "/acme%2Fdigits", "since=0.5"),
         ("catalogue", "/", "limit=1.5"),
+        ("catalogue", "/", "limit=15e-1"),
         ("catalogue", "/", "q=" + "x" * 101),
         ("query_status", "/acme%2Fdigits", "wait=1&wait=2"),
         ("query_status", "/acme%2Fdigits", "wiat=1"),

@@ -225,11 +225,12 @@ def test_status_long_poll_returns_on_change(tmp_path: Path) -> None:
     assert time.monotonic() - began < 10
 
 
-def test_status_long_poll_times_out_without_changes(tmp_path: Path) -> None:
+@pytest.mark.parametrize("wait", ["0.5", str(0.1 + 0.2), str(1.5e-5)])  # as clients write the time that is left
+def test_status_long_poll_times_out_without_changes(tmp_path: Path, wait: str) -> None:
     http = HttpWorld(tmp_path)
     digits = http.world.dataset()
     known = http.call("query_status", "GET", f"/{digits.id}").json
-    again = http.call("query_status", "GET", f"/{digits.id}", query={"wait": "0.5", "since": str(known["cursor"])})
+    again = http.call("query_status", "GET", f"/{digits.id}", query={"wait": wait, "since": str(known["cursor"])})
     assert again.json == known
 
 
