@@ -50,8 +50,10 @@ def environ(commit: str) -> dict[str, str]:
 def _repair_sandbox(folder: Path) -> None:
     """The only changes to a release. They concern how its jobs start, not what it stores or answers."""
     for path in folder.glob("shared/polyshare/**/bubblewrap.py"):
+        text = path.read_text()
         for old, new in _REPAIRS.items():
-            path.write_text(path.read_text().replace(old, new))
+            text = text.replace(old, new)
+        path.write_text(text)
 
 
 def _archive(commit: str) -> bytes:
