@@ -6,7 +6,7 @@ from polyshare.errors import Conflict, Misconfigured
 from polyshare.private_files import sync
 from polyshare.stack.layout import Layout, read_json, write_json
 
-FORMAT = 3  # the format that this release writes
+FORMAT = 4  # the format that this release writes
 
 
 def format_of(layout: Layout) -> int | None:
