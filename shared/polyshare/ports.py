@@ -316,6 +316,10 @@ class Ledger(Protocol):
 
     def asset(self, address: bytes) -> AssetState: ...
 
+    def record_count(self) -> int:
+        """The number of assets on the ledger."""
+        ...
+
     def numbers(self, ids: Sequence[bytes]) -> list[int]:
         """The numbers of assets in order of registration, from 1; 0 for an id that isn't on the ledger."""
         ...

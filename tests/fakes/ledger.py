@@ -138,6 +138,9 @@ class FakeLedger:
         result, revocation = (contract.storage.get(slot, _ZERO) for slot in (RESULT, REVOCATION))
         return AssetState(contract.code, result, revocation, self._block)
 
+    def record_count(self) -> int:
+        return self.count
+
     def numbers(self, ids: Sequence[bytes]) -> list[int]:
         known = {one: number for number, one in enumerate(self._assets, 1)}
         return [known.get(one, 0) for one in ids]

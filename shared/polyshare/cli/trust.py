@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from polyshare.cli.output import Output, echo, fields, following, style, with_json
+from polyshare.cli.output import Output, echo, fields, following, style, when, with_json
 
 if TYPE_CHECKING:
     from polyshare.ports import TrustRoot
@@ -74,16 +74,54 @@ def signer(out: Output, name: str, key: Path) -> None:
 
 
 @trust.command()
+@click.option("--yes", is_flag=True, help="Don't ask.")
+@with_json
+def accept(out: Output, yes: bool) -> None:
+    """Go on with a registry whose ledger was rewritten, such as by a restore from a backup.
+
+    Ask its operator first: a restore loses records and revocations, and looks the same as a forgery. You keep trusting
+    the same key and witnesses, and polyshare trust show lists each rewrite that you accepted.
+    """
+    from polyshare.client.trust.rewrite import accept_rewrite, find_rewrite
+    from polyshare.errors import Conflict
+
+    with out.client() as client:
+        rewrite = find_rewrite(client)
+    if rewrite is None:
+        out.answer({"accepted": False}, lambda: echo("nothing to accept: the ledger has all that you saw before"))
+        return
+    if rewrite.last_seen:
+        echo(f"You last saw this ledger as of {when(rewrite.last_seen)}.", err=True)
+    echo("It has lost entries. Assets, results and revocations may be missing.", err=True)
+    if not yes:
+        try:
+            click.confirm("Has its operator confirmed a restore from a backup?", abort=True, err=True)
+        except click.Abort as error:
+            raise Conflict("nothing was accepted: confirm with --yes") from error
+    accept_rewrite(rewrite)
+    out.answer({"accepted": True, "log": rewrite.log}, lambda: echo("accepted; another rewrite is reported again"))
+
+
+@trust.command()
 @with_json
 def show(out: Output) -> None:
     """Show the ledger and the keys that you trust. With --json, for others to pin."""
+    from polyshare.client.trust.memory import Memory
     from polyshare.errors import Misconfigured
+    from polyshare.ports import Log
 
     root = pinned()
     if root is None:
         raise Misconfigured("you trust no ledger yet: polyshare trust pin")
     document = _document(root)
-    out.answer(document, lambda: _print(document))
+    accepted = Memory(root.finality.key).accepted() if isinstance(root.finality, Log) else []
+
+    def print_text() -> None:
+        _print(document)
+        for time in accepted:
+            echo(style(f"You accepted a rewrite of this ledger on {when(time)}.", fg="yellow"))
+
+    out.answer(document, print_text)
 
 
 @trust.command()

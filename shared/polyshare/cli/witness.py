@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import time
 from pathlib import Path
 
 import click
@@ -55,13 +56,49 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 @_data
 @with_json
 def list_(out: Output, data: str | None) -> None:
-    """List the witnesses of this registry."""
+    """List the witnesses of this registry, and whether each signs its log."""
     from polyshare.ledger.embedded.node import NodeFolder
     from polyshare.stack.layout import Layout
 
-    found = NodeFolder.of(Layout.find(data).data).log.witnesses()
-    rows = [{"url": one.url, "key": one.key.text} for one in found]
-    out.answer(rows, lambda: table(["URL", "KEY"], [list(row.values()) for row in rows]) if rows else echo("none"))
+    found = NodeFolder.of(Layout.find(data).data).log.ask_witnesses()
+    rows = [{"url": one.url, "key": one.key.text, "state": standing} for one, standing in found]
+
+    def print_text() -> None:
+        if rows:
+            table(["URL", "KEY", "STATE"], [list(row.values()) for row in rows])
+        else:
+            echo("none")
+
+    out.answer(rows, print_text)
+
+
+@witness.command("new-log")
+@_data
+@with_json
+def new_log(out: Output, data: str | None) -> None:
+    """Replace this registry's log, if witnesses no longer sign it after a restore. Stop the registry first.
+
+    Every witness and every client then has to accept the new log, so that nobody misses that entries were lost.
+    """
+    from polyshare.errors import Invalid
+    from polyshare.ledger.embedded.node import NodeFolder
+    from polyshare.stack.embedded.parts import hold
+    from polyshare.stack.layout import Layout
+
+    layout = Layout.find(data)
+    if not layout.trust_root.exists():
+        raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
+    log = NodeFolder.of(layout.data).log
+    with hold(layout):
+        log.replace(int(time.time()))
+
+    def print_text() -> None:
+        echo(f"the new log: {log.key.text}")
+        echo("1. Have each witness sign this key instead of the old one (polyshare witness run KEY).")
+        echo("2. Start the registry. polyshare witness list shows which witnesses sign.")
+        echo("3. Have each user run polyshare trust accept.")
+
+    out.answer({"key": log.key.text}, print_text)
 
 
 @witness.command()

@@ -212,9 +212,11 @@ def _newest(
         return None
 
     def rank(one: tuple[LedgerProof, Vouched]) -> tuple[int, ...]:
-        return *steps.count_revocations(ProvenState(one[0], one[1].header).asset), one[1].header.time
+        header = one[1].header
+        is_outdated = any(header.is_before(other.header.number, other.header.time) for _, other in valid)
+        return *steps.count_revocations(ProvenState(one[0], header).asset), not is_outdated
 
-    proof, block = max(valid, key=rank) if len(valid) > 1 else valid[0]
+    proof, block = max(valid, key=rank) if len(valid) > 1 else valid[0]  # of equals, the new one
     steps.add("block", Outcome.PROVEN, f"block {block.header.number}, vouched for by {block.by}")
     for problem in problems:
         steps.add("newer proof", Outcome.OPEN, problem.message, needed=False)

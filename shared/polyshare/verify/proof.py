@@ -17,7 +17,7 @@ from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, Mismatch, Undecided
 from polyshare.ledger.proofs import rlp, trie
 from polyshare.ledger.proofs.headers import Header, confirms, faulty, quorum
-from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
+from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signing_log
 from polyshare.ledger.record import ATTESTATIONS, MOST_ATTESTATIONS, RESULT, REVOCATION, attestation_slot
 from polyshare.ports import AssetState, Log, TrustRoot, Validators
 
@@ -127,12 +127,15 @@ def _changed(first: Header, change: Sequence[SealedHeader], known: frozenset[byt
 
 
 def _check_log(header: Header, proof: LogProof, pinned: Log) -> str:
-    log = VerifierKey(pinned.key)
+    trusted = VerifierKey(pinned.key)
+    log = signing_log(proof.checkpoint, trusted)
     checkpoint, witnesses = check_checkpoint(proof.checkpoint, log, [VerifierKey(key) for key in pinned.witnesses])
     tree.check(header.encoded, proof.index, checkpoint.size, proof.hashes, checkpoint.root)
+    if log.since > trusted.since:
+        raise Undecided("the proof is of a log that replaced the one in your trust root: see polyshare trust accept")
     if len(witnesses) < pinned.quorum:
         wanted = f"{pinned.quorum} of the log's {len(pinned.witnesses)} witnesses must have signed its checkpoint"
         raise Undecided(f"{wanted}, but only {len(witnesses)} did")
-    if not witnesses:
-        return "the operator's key alone"
-    return f"the operator's key and {len(witnesses)} of {len(pinned.witnesses)} witnesses"
+    others = f"and {len(witnesses)} of {len(pinned.witnesses)} witnesses" if witnesses else "alone"
+    replaced = ", in a log that was replaced since" if log.since < trusted.since else ""
+    return f"the operator's key {others}{replaced}"

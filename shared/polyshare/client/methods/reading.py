@@ -227,9 +227,14 @@ class Reading(Queries):
         since = finality.block if isinstance(finality, Validators) else 0
         memory = Memory(finality.key) if isinstance(finality, Log) else None
         query = {"pinned": since, "logged": memory.size if memory else 0}
-        proof = self._endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
+        try:
+            proof = self._endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
+        except NotFound:
+            if pinned and memory and address != (registry := f"0x{pinned.registry.hex()}"):
+                self.prove(registry)  # raises if a rewrite of the ledger is the cause
+            raise
         if memory and proof.log:
-            memory.extend(proof.log, Header(proof.block.header).time)
+            memory.extend(proof.log, Header(proof.block.header))
         return proof
 
     def _prove_asset(self, address: str) -> api.LedgerProof:

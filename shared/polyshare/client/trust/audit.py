@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.api import LedgerProof, Listed
 from polyshare.client.paging import PAGE, entries
-from polyshare.client.trust.memory import Remembered
+from polyshare.client.trust.memory import Remembered, Seen
 from polyshare.ledger.record import COUNT, HEAD, next_head
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState, check_block
@@ -49,11 +49,11 @@ def audit(client: Client, trust_root: TrustRoot, prove: Callable[[bytes], Ledger
     count = int.from_bytes(state.word(trust_root.registry, COUNT), "big")
     limit = count + _MAX_PENDING
     records = {one.number: bytes.fromhex(one.address[2:]) for one in client.records(limit=limit) if one.number <= count}
-    known = Remembered(f"{trust_root.chain_id}-{trust_root.registry.hex()}")
+    known = Remembered.of_audits(trust_root)
     problems = list(_problems(records, count, head, known))
     problems += _invented(client, set(records.values()), limit)
     if not problems:
-        known.save(count, head)
+        known.save(Seen(count, head.hex()))
     return Audit(count, head.hex(), block.header.time, block.by, problems)
 
 

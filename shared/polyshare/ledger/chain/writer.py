@@ -23,7 +23,7 @@ from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.proofs import prover
-from polyshare.ledger.record import trust_root
+from polyshare.ledger.record import COUNT, trust_root
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal, octets
 from polyshare.ports import (
     AssetState,
@@ -146,12 +146,17 @@ class ChainLedger:
         entries = self._rpc.batch([("eth_getStorageAt", (registry, slot, "latest")) for slot in slots]) if ids else []
         return [int(entry, 16) >> 168 for entry in entries]
 
+    def record_count(self) -> int:
+        registry = hexadecimal(self._trust_root.registry)
+        return int(self._rpc.call("eth_getStorageAt", registry, hexadecimal(COUNT), "latest"), 16)
+
     def finality(self) -> Validators | Log | None:
         return self._log.trust() if self._log else prover.validators(self._rpc)
 
     def prove(self, address: bytes, since: int = 0, logged: int = 0) -> LedgerProof:
         proof = prover.prove(self._rpc, self._trust_root, address, since=since)
         if self._log is not None:
+            proof.block.header = self._log.header_for(proof.block.header)
             proof.log = self._log.prove(proof.block.header, logged)
         return proof
 

@@ -8,6 +8,7 @@ Formats and protocol are those of public transparency logs, so their witnesses w
 from __future__ import annotations
 
 import base64
+import enum
 import fcntl
 import json
 import os
@@ -18,11 +19,13 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from http import HTTPStatus
 from pathlib import Path
 
 from polyshare.api import LogProof
 from polyshare.domain.tree import Tree
 from polyshare.errors import Invalid, Misconfigured
+from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
 from polyshare.ports import Log
 from polyshare.private_files import write_private
@@ -42,6 +45,30 @@ class Witness:
     key: VerifierKey
 
 
+class Standing(enum.StrEnum):
+    """A witness's answer to a checkpoint."""
+
+    SIGNS = "signs this log"
+    NOT_ASKED = "was not asked yet"
+    SILENT = "does not answer"
+    UNKNOWN = "does not know this log"
+    AHEAD = "has signed entries that this log lacks"
+
+
+_REFUSALS: dict[int, Standing] = {
+    HTTPStatus.FORBIDDEN: Standing.UNKNOWN,
+    HTTPStatus.NOT_FOUND: Standing.UNKNOWN,
+    HTTPStatus.CONFLICT: Standing.AHEAD,
+    HTTPStatus.UNPROCESSABLE_ENTITY: Standing.AHEAD,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class _Answer:
+    standing: Standing
+    signatures: tuple[tuple[str, bytes], ...] = ()
+
+
 class HeaderLog:
     """The log in a folder: its key, its headers and its newest checkpoint. Several processes can use it."""
 
@@ -57,7 +84,32 @@ class HeaderLog:
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
         public = Ed25519PrivateKey.from_private_bytes(self._secret()).public_key().public_bytes_raw()
-        return verifier_key(f"polyshare/{public.hex()[:16]}", public)
+        return verifier_key(f"polyshare/{public.hex()[:16]}", public).log_since(self._since())
+
+    def header_for(self, newest: bytes) -> bytes:
+        """The header to prove for the chain's newest one: the log's last, if that has the same state.
+
+        A restart makes new blocks. If they were logged, a backup would lack entries although it lacks no record.
+        """
+        with self._locked():
+            self._load()
+            is_same = self._newest and Header(self._newest).state_root == Header(newest).state_root
+            return self._newest if is_same else newest
+
+    def replace(self, now: int) -> None:
+        """Continue as a new log with the same key and headers, which witnesses and verifiers have to accept."""
+        with self._locked():
+            (self._folder / "checkpoint").unlink(missing_ok=True)
+            write_private(self._folder / "since", str(max(now, self._since() + 1)))
+
+    def ask_witnesses(self) -> list[tuple[Witness, Standing]]:
+        """Whether each witness still signs this log."""
+        with self._locked():
+            self._load()
+            if not self._tree.size:  # there is no checkpoint to sign yet
+                return [(witness, Standing.NOT_ASKED) for witness in self.witnesses()]
+            note = self._own_note()
+            return [(witness, self._ask(witness, note).standing) for witness in self.witnesses()]
 
     def trust(self) -> Log:
         """What verifiers pin. More than half of the witnesses must have signed."""
@@ -135,46 +187,59 @@ class HeaderLog:
     def _asked(self) -> list[Witness]:
         return [one for one in self.witnesses() if self._silent.get(one.url, 0.0) < time.monotonic()]
 
-    def _sign(self) -> Note:
+    def _own_note(self) -> Note:
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
         key, secret = self.key, Ed25519PrivateKey.from_private_bytes(self._secret())
         text = Checkpoint(key.name, self._tree.size, self._tree.root).text
-        note = Note(text, (sign(text, key, secret.sign),))
+        return Note(text, (sign(text, key, secret.sign),))
+
+    def _sign(self) -> Note:
+        note = self._own_note()
         if witnesses := self._asked():
             with ThreadPoolExecutor(len(witnesses)) as threads:
                 answers = list(threads.map(lambda witness: self._ask(witness, note), witnesses))
-            note = Note(text, note.signatures + tuple(one for answer in answers for one in answer))
+            note = Note(note.text, note.signatures + tuple(one for answer in answers for one in answer.signatures))
         write_private(self._folder / "checkpoint", str(note).encode())
         return note
 
-    def _ask(self, witness: Witness, note: Note) -> Sequence[tuple[str, bytes]]:
-        """A witness's signature, if it answers and the signature is valid."""
+    def _ask(self, witness: Witness, note: Note) -> _Answer:
+        """Ask a witness for its signature. An invalid one counts as no answer."""
         import httpx
 
         self._silent[witness.url] = time.monotonic() + _SILENT_SECONDS
-        old = self._sizes.get(witness.url, 0)
         try:
-            for _ in range(2):
-                proof = "".join(f"{base64.b64encode(one).decode()}\n" for one in self._tree.prove_growth(old))
-                body = f"old {old}\n{proof}\n{note}".encode()
-                status, answer = _post(f"{witness.url}/add-checkpoint", body)
-                if status != 409 or not _SIZE.fullmatch(answer):
-                    break
-                old = int(answer)  # the size that it signed last
-                if old > self._tree.size:
-                    return ()
-            if status != 200:
-                return ()
+            status, answer = self._submit(witness, note)
+            if status != HTTPStatus.OK:
+                return _Answer(_REFUSALS.get(status, Standing.SILENT))
             signed = Note.parse(f"{note.text}\n{answer}")
         except (httpx.HTTPError, httpx.InvalidURL, Invalid):
-            return ()
+            return _Answer(Standing.SILENT)
         for one in signed.signatures:  # others that it sends would count towards the limit of a note
             if Note(note.text, (one,)).signed_by(witness.key):
                 self._sizes[witness.url] = self._tree.size
                 self._silent.pop(witness.url)
-                return (one,)
-        return ()
+                return _Answer(Standing.SIGNS, (one,))
+        return _Answer(Standing.SILENT)
+
+    def _submit(self, witness: Witness, note: Note) -> tuple[int, str]:
+        """Send a checkpoint, with the proof that it extends the one that the witness signed last."""
+
+        def post(old: int) -> tuple[int, str]:
+            proof = "".join(f"{base64.b64encode(one).decode()}\n" for one in self._tree.prove_growth(old))
+            return _post(f"{witness.url}/add-checkpoint", f"old {old}\n{proof}\n{note}".encode())
+
+        status, answer = post(self._sizes.get(witness.url, 0))
+        states_its_size = status == HTTPStatus.CONFLICT and _SIZE.fullmatch(answer)
+        if states_its_size and int(answer) <= self._tree.size:
+            return post(int(answer))
+        return status, answer
+
+    def _since(self) -> int:
+        try:
+            return int((self._folder / "since").read_text())
+        except FileNotFoundError:
+            return 0
 
     def _secret(self) -> bytes:
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -71,7 +71,8 @@ class Signer:
         return Checkpoint(log.name, int(state["size"]), bytes.fromhex(state["root"]))
 
     def _file(self, log: VerifierKey) -> Path:
-        return self._folder / f"{log.key.hex()}.json"
+        since = f"-{log.since}" if log.since else ""
+        return self._folder / f"{log.key.hex()}{since}.json"
 
 
 def serve(signer: Signer, host: str, port: int) -> ThreadingHTTPServer:

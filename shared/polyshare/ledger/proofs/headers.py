@@ -71,6 +71,13 @@ class Header:
         """Unix seconds."""
         return rlp.number(self._items[11])
 
+    def is_before(self, number: int, time: int) -> bool:
+        """Whether this block is older than the one with this number and time.
+
+        Both must agree: a corrected clock sets the times back, and a restore from a backup the numbers.
+        """
+        return self.number < number and self.time < time
+
     @cached_property
     def _qbft(self) -> list[rlp.Item]:
         extra = rlp.decode(rlp.octets(self._items[_EXTRA]))

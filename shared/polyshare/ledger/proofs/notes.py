@@ -3,6 +3,9 @@
 - signed-note: a text, an empty line, and lines with signatures
 - tlog-checkpoint: the log's name, size and root
 - tlog-cosignature: a witness's signature over a checkpoint and the time
+
+No witness signs a log again that has lost entries. A new log then replaces it: its name ends in `/since-TIME`, and its
+key stays.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ _LONGEST = 16_384  # bytes of a note
 _MOST_SIGNATURES = 32
 _SIGNATURE = re.compile(r"— (\S{1,200}) ([A-Za-z0-9+/]{8,200}={0,2})")
 _NUMBER = re.compile(r"0|[1-9][0-9]{0,15}")
+_SINCE = re.compile(r"/since-([1-9][0-9]{0,9})$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +51,16 @@ class VerifierKey:
     def key(self) -> bytes:
         """The kind and the public key."""
         return base64.b64decode(self.text.split("+", 2)[2])
+
+    @property
+    def since(self) -> int:
+        """When this log replaced an earlier one with the same key, in Unix seconds; 0 for the first log."""
+        return _since(self.name)
+
+    def log_since(self, since: int) -> VerifierKey:
+        """The log with the same key that began at this time."""
+        first = self.name.removesuffix(f"/since-{self.since}")
+        return verifier_key(f"{first}/since-{since}" if since else first, self.key[1:])
 
     def has_signed(self, text: str, signature: bytes) -> bool:
         from cryptography.exceptions import InvalidSignature
@@ -133,6 +147,16 @@ def check_checkpoint(note: str, log: VerifierKey, witnesses: Sequence[VerifierKe
         raise Mismatch(f"the checkpoint is not signed by the log {log.name}")
     keys = {witness.key: witness for witness in witnesses}  # one witness under two names counts once
     return checkpoint, [witness.name for witness in keys.values() if parsed.signed_by(witness)]
+
+
+def signing_log(note: str, known: VerifierKey) -> VerifierKey:
+    """The log that a checkpoint claims to be of, among `known` and those with the same key. Raises Invalid."""
+    return known.log_since(_since(Note.parse(note).checkpoint.origin))
+
+
+def _since(name: str) -> int:
+    found = _SINCE.search(name)
+    return int(found[1]) if found else 0
 
 
 def key_id(name: str, key: bytes) -> bytes:

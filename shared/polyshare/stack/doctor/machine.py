@@ -43,7 +43,7 @@ def examine(layout: Layout) -> list[Finding]:
     checks: list[Callable[[Layout], Iterator[Finding]]] = [_machine, _programs, _sandbox, _space]
     running = holder(layout) is not None
     checks += [_processes, _functions, _store, _chain, _clock] if running else [_not_running]
-    checks += [_database]
+    checks += [_database, _witnesses]
     findings: list[Finding] = []
     for check in checks:
         try:
@@ -58,6 +58,22 @@ def examine(layout: Layout) -> list[Finding]:
                 )
             )
     return findings
+
+
+def _witnesses(layout: Layout) -> Iterator[Finding]:
+    from polyshare.ledger.embedded.log import Standing
+    from polyshare.ledger.embedded.node import NodeFolder
+
+    log = NodeFolder.of(layout.data).log
+    if not log.witnesses():
+        return
+    fixes = {
+        Standing.SILENT: "check that it runs, and its URL and key",
+        Standing.UNKNOWN: f"have it sign the log {log.key.text}",
+        Standing.AHEAD: "restore a newer backup, or stop the registry and run polyshare witness new-log",
+    }
+    for witness, standing in log.ask_witnesses():
+        yield Finding(f"witness {witness.url}", standing not in fixes, standing, fixes.get(standing, ""))
 
 
 def _machine(layout: Layout) -> Iterator[Finding]:

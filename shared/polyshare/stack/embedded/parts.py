@@ -251,7 +251,7 @@ class Stack:
         """Add the chain's newest block to its log, so that it is vouched for even if nobody asks for a proof."""
         try:
             with Rpc(self._node.url, timeout=10) as rpc:
-                self._log.prove(newest_header(rpc).encoded)
+                self._log.prove(self._log.header_for(newest_header(rpc).encoded))
         except (PolyshareError, OSError) as error:
             self.say(f"could not sign the chain's newest block: {error}")
 

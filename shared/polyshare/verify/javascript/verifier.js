@@ -760,19 +760,36 @@ function checkLog(proof, header, pinned) {
   })
   const [origin, size, root] = body.split('\n')
   demand(/^(0|[1-9][0-9]{0,15})$/.test(size ?? ''), 'this is not the checkpoint of a log')
-  const log = readKey(pinned.key)
+  const trusted = readKey(pinned.key)
+  const log = signingLog(origin, trusted)
   demand(origin === log.name && isSigned(body, signatures, log), `the checkpoint is not signed by the log ${log.name}`)
   checkLeaf(header.encoded, proof.index, Number(size), proof.hashes.map((one) => base64(one)), base64(root))
+  if (since(log.name) > since(trusted.name)) throw new Open('the proof is of a log that replaced the one in your trust root')
   const witnesses = new Map((pinned.witnesses ?? []).map((key) => [hex(readKey(key).key), readKey(key)]))
   const count = [...witnesses.values()].filter((witness) => isSigned(body, signatures, witness)).length
   if (count < (pinned.quorum ?? 0)) throw new Open(`${pinned.quorum} witnesses must have signed the checkpoint, but only ${count} did`)
-  return count ? `the operator's key and ${count} of ${pinned.witnesses.length} witnesses` : "the operator's key alone"
+  const others = count ? `and ${count} of ${pinned.witnesses.length} witnesses` : 'alone'
+  const replaced = since(log.name) < since(trusted.name) ? ', in a log that was replaced since' : ''
+  return `the operator's key ${others}${replaced}`
+}
+
+// A log that has lost entries is replaced by one with the same key, whose name ends in the time at which it began.
+const SINCE = /\/since-([1-9][0-9]{0,9})$/
+const since = (name) => Number(SINCE.exec(name)?.[1] ?? 0)
+
+function signingLog(origin, { name: known, key }) {
+  const name = known.replace(SINCE, '') + (SINCE.exec(origin)?.[0] ?? '')
+  return { name, id: keyId(name, key), key }
+}
+
+function keyId(name, key) {
+  return sha256(concat(utf8(`${name}\n`), key)).slice(0, 4)
 }
 
 function readKey(line) {
   const [name, id, ...rest] = line.split('+')
   const key = base64(rest.join('+'))
-  const digest = sha256(concat(utf8(`${name}\n`), key)).slice(0, 4)
+  const digest = keyId(name, key)
   demand(key.length === 33 && [1, 4].includes(key[0]) && hex(digest) === id, `${line} is not a verifier key`)
   return { name, id: digest, key }
 }

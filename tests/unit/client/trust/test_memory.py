@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import shutil
+from hashlib import sha256
 from pathlib import Path
 
 import pytest
@@ -11,41 +13,83 @@ from polyshare.api import AssetDocument, LedgerProof
 from polyshare.client.trust.memory import Memory
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog
+from polyshare.ledger.proofs.headers import Header
 from tests.fakes.ledger import FakeLedger
+from tests.fakes.ledger_state import header_of
 from tests.support.proven_world import World
 
 
-def test_growing_log_is_accepted_and_a_rewritten_one_is_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture
+def log(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    log = HeaderLog(tmp_path / "log")
-    for number in range(9):
-        memory = Memory(log.key.text)
-        assert memory.size == number
-        memory.extend(log.prove(b"header %d" % number, memory.size), number)
-    memory.extend(log.prove(b"header 8", 9), 8)
+    return HeaderLog(tmp_path / "log")
+
+
+def block(number, time=None, state=None):
+    return Header(header_of(sha256(str(state or number).encode()).digest(), number, time or 1000 + number))
+
+
+def see(log, header, key=None):
+    memory = Memory(key or log.key.text)
+    memory.extend(log.prove(header.encoded, memory.size), header)
+
+
+def without_headers(tmp_path):
+    shutil.copytree(tmp_path / "log", tmp_path / "other", ignore=shutil.ignore_patterns("headers", "checkpoint"))
+    return HeaderLog(tmp_path / "other")
+
+
+def test_growing_log_is_accepted_and_a_rewritten_one_is_not(log, tmp_path):
+    for number in (1, 2, 3, 4, 5, 6, 7, 8, 9, 9):
+        see(log, block(number))
     with pytest.raises(Mismatch, match="older state"):
-        memory.extend(log.prove(b"header 1", 9), 1)
-    shutil.copytree(tmp_path / "log", tmp_path / "other")
-    (tmp_path / "other" / "headers").unlink()
-    rewritten = HeaderLog(tmp_path / "other")
-    for number in range(12):
-        with pytest.raises(Mismatch, match="REWROTE"):
-            Memory(log.key.text).extend(rewritten.prove(b"another header %d" % number, 9), 20)
+        see(log, block(1))
+    rewritten = without_headers(tmp_path)
+    for number in range(20, 32):
+        with pytest.raises(Mismatch, match=r"REWROTE.*polyshare trust accept"):
+            see(rewritten, block(number))
     assert Memory(log.key.text).size == 9
 
 
-def test_files_of_a_rewritten_ledger_are_a_mismatch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_corrected_clock_is_no_rewrite(log):
+    see(log, block(1, time=5000))
+    see(log, block(2, time=4400))
+    assert Memory(log.key.text).size == 2
+
+
+def test_other_blocks_with_the_same_state_are_no_rewrite(log, tmp_path):
+    see(log, block(1))
+    see(log, block(2, state="all records"))
+    restored = without_headers(tmp_path)
+    see(restored, block(3, state="all records"))
+    see(restored, block(4))
+    assert Memory(log.key.text).size == 2
+
+
+def test_memory_of_an_earlier_release_still_notices_an_older_state(log):
+    see(log, block(5))
+    memory = Memory(log.key.text)
+    memory.path.write_text(json.dumps({"size": 1, "root": memory.root.hex(), "time": 1005}))
+    with pytest.raises(Mismatch, match="older state"):
+        see(log, block(4))
+    see(log, block(6))
+
+
+def test_replaced_log_is_reported_even_to_a_client_that_saw_nothing(log):
+    pinned = log.key.text
+    log.replace(1_800_000_000)
+    with pytest.raises(Mismatch, match=r"REWROTE.*replaced the log"):
+        see(log, block(1), key=pinned)
+
+
+def test_files_of_a_rewritten_ledger_are_a_mismatch(log, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Their own proof may be of the old ledger or of the new one."""
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    log = HeaderLog(tmp_path / "log")
-    Memory(log.key.text).extend(log.prove(b"header"), 1)
-    (tmp_path / "log" / "headers").unlink()
-    rewritten = HeaderLog(tmp_path / "log")
-    rewritten.prove(b"another header")
+    see(log, block(1))
+    rewritten = without_headers(tmp_path)
     world = World(tmp_path / "world", FakeLedger())
 
     def ask(document: AssetDocument) -> LedgerProof:
-        Memory(log.key.text).extend(rewritten.prove(b"one more", 1), 2)
+        see(rewritten, block(2))
         raise AssertionError("unreachable")
 
     folder = world.fetch(world.proven(world.dataset))
@@ -59,5 +103,5 @@ def test_files_of_a_rewritten_ledger_are_a_mismatch(tmp_path: Path, monkeypatch:
 def test_a_proof_is_accepted_without_a_writable_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", "/dev/null/state")
     log = HeaderLog(tmp_path / "log")
-    Memory(log.key.text).extend(log.prove(b"header"), 1)
+    see(log, block(1))
     assert Memory(log.key.text).size == 0

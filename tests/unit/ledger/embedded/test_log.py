@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -11,9 +12,10 @@ import pytest
 
 from polyshare.domain.tree import Tree, check, check_growth, root
 from polyshare.errors import Mismatch
-from polyshare.ledger.embedded.log import HeaderLog, Witness
+from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
 from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signature_line
+from tests.fakes.ledger_state import header_of
 
 
 def test_growing_tree_has_the_root_and_the_proofs_of_rfc_6962() -> None:
@@ -104,3 +106,31 @@ def test_silent_witness_delays_one_proof_and_not_all(tmp_path: Path, monkeypatch
             log.prove(header)
         assert len(asked) == 1
         go_on.set()
+
+
+def test_log_has_one_header_for_each_state(tmp_path: Path) -> None:
+    log = HeaderLog(tmp_path)
+    first, restarted, changed = header_of(b"a" * 32, 1, 10), header_of(b"a" * 32, 2, 20), header_of(b"b" * 32, 3, 30)
+    log.prove(log.header_for(first))
+    assert [log.header_for(restarted), log.header_for(changed)] == [first, changed]
+
+
+@pytest.mark.parametrize("later", [0, 1, 3])
+def test_witness_refuses_a_log_that_lost_entries_and_signs_its_replacement(tmp_path: Path, later: int) -> None:
+    def standing(log: HeaderLog, signer: Signer) -> Standing:
+        with witnessed(log, signer):
+            return log.ask_witnesses()[0][1]
+
+    log = HeaderLog(tmp_path / "log")
+    signer = Signer(tmp_path / "witness", "witness", [log.key])
+    log.prove(b"kept")
+    restored = HeaderLog(Path(shutil.copytree(tmp_path / "log", tmp_path / "backup")))
+    log.prove(b"lost")
+    assert standing(log, signer) == Standing.SIGNS
+    for number in range(later):
+        restored.prove(b"new %d" % number)
+    assert standing(restored, signer) == Standing.AHEAD
+    restored.replace(1_800_000_000)
+    assert restored.key.name == f"{log.key.name}/since-1800000000"
+    assert standing(restored, signer) == Standing.UNKNOWN
+    assert standing(restored, Signer(tmp_path / "witness", "witness", [restored.key])) == Standing.SIGNS
