@@ -7,7 +7,7 @@ may still apply the change, as a retry would.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -19,12 +19,13 @@ from polyshare.domain import decoding
 from polyshare.ports import Bucket
 
 SCHEMA = "polyshare/journal/1"
-_REGISTRATION = "registration"
+REPAIR = "repair"  # a change: the blob `damaged` is replaced by `intact`
+REGISTRATION = "registration"
 
 
 def register(ports: Ports, asset: str, document: Mapping[str, Any]) -> None:
     """Write an asset's registration. Idempotent."""
-    ports.store().put(Bucket.JOURNAL, f"{asset}/{_REGISTRATION}", _encode(document), if_absent=True)
+    ports.store().put(Bucket.JOURNAL, f"{asset}/{REGISTRATION}", _encode(document), if_absent=True)
     ports.store().flush(Bucket.JOURNAL)
 
 
@@ -59,10 +60,10 @@ def bury(ports: Ports, asset: str, document: Mapping[str, Any]) -> None:
     """Replace the journal of an erased asset by the document that remains."""
     store = ports.store()
     changes = [item.key for item in store.list(Bucket.JOURNAL, f"{asset}/change-")]
-    store.put(Bucket.JOURNAL, f"{asset}/{_REGISTRATION}", _encode(document))
+    store.put(Bucket.JOURNAL, f"{asset}/{REGISTRATION}", _encode(document))
     store.flush(Bucket.JOURNAL)
     store.delete(Bucket.JOURNAL, changes)
-    store.delete(Bucket.JOURNAL, [f"{asset}/{_REGISTRATION}"], older=True)
+    store.delete(Bucket.JOURNAL, [f"{asset}/{REGISTRATION}"], older=True)
 
 
 def replay(ports: Ports) -> Iterator[tuple[dict[str, Any], list[dict[str, Any]]]]:
@@ -78,8 +79,29 @@ def replay(ports: Ports) -> Iterator[tuple[dict[str, Any], list[dict[str, Any]]]
         yield from _read(ports, keys)
 
 
+def read(ports: Ports, asset: str) -> tuple[dict[str, Any], list[dict[str, Any]]] | None:
+    """One asset's registration and changes; None if it has no registration. Raises msgspec's errors."""
+    keys = [item.key for item in ports.store().list(Bucket.JOURNAL, f"{asset}/")]
+    return next(_read(ports, keys), None) if keys else None
+
+
+def live_files(registration: Mapping[str, Any], changes: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """The files that an asset has after these changes, as rows of `files`; none if it is erased."""
+    if is_erased(registration, changes):
+        return []
+    results = [change for change in changes if change["change"] == "result"]
+    found = [*registration["files"], *(results[-1]["files"] if results else ())]
+    for repair in (change for change in changes if change["change"] == REPAIR):
+        found = [{**file, "key": repair["intact"]} if file["key"] == repair["damaged"] else file for file in found]
+    return found
+
+
+def is_erased(registration: Mapping[str, Any], changes: Sequence[Mapping[str, Any]]) -> bool:
+    return bool(registration.get("erased")) or any(change["change"] == "erase" for change in changes)
+
+
 def _read(ports: Ports, keys: list[str]) -> Iterator[tuple[dict[str, Any], list[dict[str, Any]]]]:
-    if not keys[-1].endswith(f"/{_REGISTRATION}"):  # sorts after every change
+    if not keys[-1].endswith(f"/{REGISTRATION}"):  # sorts after every change
         return
     documents = [decoding.decode(ports.store().get(Bucket.JOURNAL, key), dict[str, Any]) for key in keys]
     yield documents[-1], documents[:-1]

@@ -6,7 +6,7 @@ contract ignores duplicates), and jobs without a result run again.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -48,11 +48,16 @@ class Rebuilt:
 
 def rebuild(ports: Ports) -> Rebuilt:
     """Fill an empty catalogue. Raises Conflict if it is not empty."""
+    return rebuild_from(ports, journal.replay(ports))
+
+
+def rebuild_from(ports: Ports, entries: Iterable[tuple[dict[str, Any], list[dict[str, Any]]]]) -> Rebuilt:
+    """As `rebuild`, from each asset's registration and changes."""
     with ports.catalogue.reading() as connection:
         if connection.scalar(sa.select(sa.func.count()).select_from(assets)):
             raise Conflict("the catalogue is not empty: rebuild into a new database")
     count = anchored = requeued = rerun = 0
-    for registration, changes in journal.replay(ports):
+    for registration, changes in entries:
         if registration.get("erased") and changes:  # the database was lost during the erasure
             journal.bury(ports, registration["id"], registration)
             changes = []
@@ -221,6 +226,9 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
             attestations.restore(connection, asset, change["attestation"])
         case "revoke":
             connection.execute(mine.values(revoked=float(change["time"]), revocation_reason=change["reason"]))
+        case journal.REPAIR:
+            damaged = files.c.asset == asset, files.c.key == change["damaged"]
+            connection.execute(files.update().where(*damaged).values(key=change["intact"]))
         case "erase":  # sweep completes the erasure
             forget(connection, row, change["time"])
 

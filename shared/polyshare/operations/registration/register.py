@@ -40,6 +40,8 @@ from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
 from polyshare.operations.uploads.blobs import Stored, prefix
 from polyshare.operations.uploads.checks import check_contents
+from polyshare.operations.uploads.repair import repair_with
+from polyshare.operations.uploads.reuse import drop_damaged
 from polyshare.operations.uploads.session import close, collect, missing, put_inline, sign_first
 from polyshare.telemetry.tracing import traceparent
 from polyshare.verify import signature
@@ -62,6 +64,8 @@ def progress(
     stored: dict[str, str] = {}
     if row.state != State.UPLOADING:
         absent = []
+    elif upload.reused and drop_damaged(ports, upload):
+        return progress(ports, asset, None, inline)
     elif absent is None:
         absent = missing(ports, upload)
     if absent:
@@ -179,7 +183,8 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
                 jobs.update().where(jobs.c.asset == row.id).values(traceparent=traceparent() or jobs.c.traceparent)
             )
             outbox.append(connection, events.JOB_READY, subject=row.id, ports=ports)
-        return row
+    repair_with(ports, row.id, row.organisation)
+    return row
 
 
 def queue_registration(connection: sa.Connection, ports: Ports, row: Asset) -> None:

@@ -19,9 +19,10 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import SMALLEST_PART, part_range
 from polyshare.domain.manifest import LARGEST_PACK, pack_path
-from polyshare.errors import NotFound
+from polyshare.errors import NotFound, Unavailable
 from polyshare.operations.rule import NOT_ERASED, readable
 from polyshare.operations.uploads.blobs import parts_key
+from polyshare.operations.uploads.damage import IS_MARKED
 from polyshare.ports import Bucket
 
 _LARGEST_PART = 2 * SMALLEST_PART  # a part is in memory while it is copied
@@ -47,7 +48,7 @@ class EarlierParts:
         if (place := self._places[path].get(digest.hex())) is None:
             return False
         store = self._ports.store()
-        with _COPIES, suppress(NotFound):  # erased meanwhile
+        with _COPIES, suppress(NotFound, Unavailable):  # erased meanwhile, or damaged
             data = store.get_range(Bucket.BLOBS, *place)
             if sha256(data).digest() == digest:
                 store.put_part(Bucket.BLOBS, key, multipart, part, data)
@@ -60,11 +61,12 @@ class EarlierParts:
         packs = sa.select(files.c.path, files.c.key).where(
             files.c.asset == self._earlier().where(assets.c.id == patch.asset).scalar_subquery(),
             files.c.part == "content",
+            ~IS_MARKED,
             files.c.path.in_({pack_path(one.pack) for one in patch.ranges}),
         )
         with self._ports.catalogue.reading() as connection:
             keys = {row.path: row.key for row in connection.execute(packs)}
-        with _COPIES, suppress(NotFound, zlib.error):
+        with _COPIES, suppress(NotFound, Unavailable, zlib.error):
             data = bytearray(zlib.decompressobj().decompress(patch.data, size + 1))
             for number, ranges in groupby(patch.ranges, lambda one: one.pack):
                 if pack_path(number) not in keys or self._ports.clock.now() > self._until:
@@ -95,7 +97,7 @@ class EarlierParts:
         large = (
             sa.select(files.c.path, files.c.key, files.c.size)
             .where(files.c.asset == newest.scalar_subquery(), files.c.size > SMALLEST_PART)
-            .where(files.c.part.in_(("content", "source")))
+            .where(files.c.part.in_(("content", "source")), ~IS_MARKED)
             .order_by((files.c.path == path).desc(), files.c.size.desc())
             .limit(_RENAMED)
         )
@@ -103,7 +105,7 @@ class EarlierParts:
             rows = connection.execute(large).all()
         found = {}
         for row in [row for row in rows if row.path == path] or rows:
-            with suppress(NotFound):
+            with suppress(NotFound, ValueError):
                 for number, digest in enumerate(
                     json.loads(self._ports.store().get(Bucket.BLOBS, parts_key(row.key))), 1
                 ):

@@ -8,14 +8,17 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import assets, files
+from polyshare.catalogue.tables import assets, files, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import Manifest, is_pack
 from polyshare.errors import TooLarge
 from polyshare.operations.rule import BY_READER, NOT_ERASED, reader
-from polyshare.operations.uploads.blobs import is_of_pack
+from polyshare.operations.uploads.blobs import is_of_pack, prefix
+from polyshare.operations.uploads.damage import IS_MARKED, Blob, find_damaged, mark
+
+_READ_BYTES = 64 * 1024 * 1024  # of a registration that has no new file
 
 
 def reusable(
@@ -35,6 +38,26 @@ def reusable(
         if key is not None:
             found |= {path: key for path in paths[digest] if is_pack(path) == is_of_pack(key)}
     return found
+
+
+def drop_damaged(ports: Ports, upload: sa.Row[Any]) -> bool:
+    """Stop an upload from reusing blobs that are missing or damaged, and mark them. Returns whether there were any.
+
+    Somebody who registers only known files may want to repair them, so some of those are read too.
+    """
+    entries = Manifest.from_json(upload.files).entries
+    own = prefix(upload.organisation, upload.id)  # of files that came with the request
+    earlier = {path: key for path, key in upload.reused.items() if not key.startswith(own)}
+    blobs = {Blob(earlier[entry.path], entry.digest) for entry in entries if entry.path in earlier}
+    has_new_files = len(earlier) < len(entries)
+    damaged = find_damaged(ports.store(), blobs, read_bytes=0 if has_new_files else _READ_BYTES)
+    if not damaged:
+        return False
+    mark(ports, damaged)
+    intact = {path: key for path, key in upload.reused.items() if key not in damaged}
+    with ports.catalogue.transaction() as connection:
+        connection.execute(uploads.update().where(uploads.c.id == upload.id).values(reused=intact))
+    return True
 
 
 def _shared(
@@ -63,7 +86,7 @@ def _query() -> sa.Select[Any]:
         .join(assets, assets.c.id == files.c.asset)
         .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), files.c.parts_root == parts_root)
         .where(files.c.key >= sa.bindparam("first_key"), files.c.key < sa.bindparam("after_keys"))
-        .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, BY_READER)
+        .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, BY_READER, ~IS_MARKED)
         .order_by(files.c.key)
         .limit(1)
     )

@@ -14,7 +14,7 @@ from polyshare.catalogue.tables import assets, files, multiparts, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.domain.manifest import Entry, Manifest, is_pack
-from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
 from polyshare.operations.uploads.blobs import Stored, below, key_of, parts_key, prefix, stored_keys
 from polyshare.operations.uploads.checks import check_early
 from polyshare.operations.uploads.earlier_parts import EarlierParts
@@ -46,12 +46,17 @@ def open_upload(
 def put_inline(
     ports: Ports, organisation: str, upload: str, manifest: Manifest, files: Mapping[str, bytes]
 ) -> dict[str, str]:
-    """Store the files in a registration request, or packs of them. Returns their blobs by `key_of`."""
+    """Store the files in a registration request, or packs of them. Returns their blobs by `key_of`.
+
+    Raises Mismatch for a file that doesn't have its digest, such as one that was copied from a damaged blob.
+    """
     digests = {entry.path: entry.digest.sha256.hex() for entry in manifest.entries}
     stored = {}
     for path, data in files.items():
-        key = key_of(organisation, upload, path, len(data), digests[path])
-        stored[key] = f"{key}-{sha256(data).hexdigest()}" if is_pack(path) else key
+        key, found = key_of(organisation, upload, path, len(data), digests[path]), sha256(data).hexdigest()
+        if not is_pack(path) and found != digests[path]:
+            raise Mismatch(f"{path[:200]!r} does not match its digest: upload it again")
+        stored[key] = f"{key}-{found}" if is_pack(path) else key
         ports.store().put(Bucket.BLOBS, stored[key], data)
     return stored
 

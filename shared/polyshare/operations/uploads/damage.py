@@ -1,0 +1,170 @@
+"""Damaged blobs: how to find them, and the mark that keeps them from being reused.
+
+The mark is the stage `damaged` of each asset that has the blob, so that its status shows it too.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from base64 import b64encode
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor, wait
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import files, stages
+from polyshare.context import Ports
+from polyshare.domain import decoding
+from polyshare.domain.hashing import SMALLEST_PART, Digest
+from polyshare.errors import Mismatch, NotFound, Unavailable
+from polyshare.operations.uploads.blobs import is_of_pack, parts_key
+from polyshare.ports import Bucket, Head, Store
+from polyshare.transport import packs
+
+DAMAGED = "damaged"  # a stage; its detail is the path of the file
+IS_MARKED = sa.exists().where(
+    stages.c.asset == files.c.asset, stages.c.stage == DAMAGED, stages.c.detail == files.c.path
+)
+MISSING, CHANGED = "is missing", "does not match its digest"
+
+_THREADS = 8
+_READ_SECONDS = 10.0  # in a request. SeaweedFS tries for longer than this to read an object that has rotted
+
+
+@dataclass(frozen=True, slots=True)
+class Blob:
+    """An object of the bucket of blobs, and the digest that it must have."""
+
+    key: str
+    digest: Digest
+
+    @classmethod
+    def of(cls, file: Mapping[Any, Any]) -> Blob:
+        """From a row of `files`, or its document in the journal. Raises Invalid."""
+        return cls(file["key"], Digest.parse(file["digest"], file["size"], file["parts_root"]))
+
+    @property
+    def sha256(self) -> bytes:
+        """The SHA-256 of its bytes. A pack's digest is that of its files, and its key ends in that of its bytes."""
+        return bytes.fromhex(self.key.rpartition("-")[2]) if is_of_pack(self.key) else self.digest.sha256
+
+
+def read_damage(store: Store, blob: Blob, on_piece: Callable[[bytes], object] = lambda piece: None) -> str | None:
+    """Read a whole blob, and return what is wrong with it. Raises Unavailable if the store does not answer."""
+    head = store.head(Bucket.BLOBS, blob.key)
+    if problem := _size_damage(head, blob) or _parts_damage(store, blob):
+        return problem
+    whole = hashlib.sha256()
+    try:
+        for piece in pieces(store, Bucket.BLOBS, blob.key, blob.digest.size):
+            whole.update(piece)
+            on_piece(piece)
+            if is_of_pack(blob.key):  # it has one piece
+                packs.check(piece, blob.digest.sha256)
+    except NotFound:
+        return MISSING
+    except Mismatch:
+        return CHANGED
+    except Unavailable:
+        store.head(Bucket.BLOBS, blob.key)  # raises if it is the store that fails, and not this object
+        return "can't be read"
+    return None if whole.digest() == blob.sha256 else CHANGED
+
+
+def pieces(store: Store, bucket: Bucket, key: str, size: int) -> Iterator[bytes]:
+    """The bytes of an object, 16 MiB at a time. Raises NotFound."""
+    for start in range(0, size, SMALLEST_PART):
+        yield store.get_range(bucket, key, start, min(SMALLEST_PART, size - start))
+
+
+def find_damaged(store: Store, blobs: Collection[Blob], read_bytes: int) -> set[str]:
+    """The keys of blobs that are missing or changed, quickly enough for a request.
+
+    It compares the sizes and checksums that the store has noted, and reads the smallest blobs, up to `read_bytes`.
+    """
+    threads = ThreadPoolExecutor(_THREADS)
+    try:
+        noted = threads.map(lambda blob: _noted_damage(store, blob), blobs)
+        damaged = {blob.key for blob, problem in zip(blobs, noted, strict=True) if problem}
+        others = (blob for blob in blobs if blob.key not in damaged)
+        reads = {threads.submit(read_damage, store, blob): blob.key for blob in _smallest(others, read_bytes)}
+        done, unfinished = wait(reads, _READ_SECONDS)
+        damaged.update(reads[read] for read in done if read.result())
+        damaged.update(reads[read] for read in unfinished if read.running())
+        return damaged
+    finally:
+        threads.shutdown(wait=False, cancel_futures=True)
+
+
+def mark(ports: Ports, keys: Iterable[str]) -> None:
+    """Mark blobs as damaged, in each asset that has them."""
+    for key in keys:
+        with ports.catalogue.transaction() as connection:
+            unmarked = sa.select(files.c.asset, files.c.path).where(files.c.key == key, ~IS_MARKED)
+            for asset, path in connection.execute(unmarked).all():
+                stage = {"asset": asset, "stage": DAMAGED, "at": ports.clock.now(), "detail": path}
+                connection.execute(stages.insert(), stage)
+
+
+def marked_keys(ports: Ports) -> set[str]:
+    with ports.catalogue.reading() as connection:
+        its_file = (files.c.asset == stages.c.asset) & (files.c.path == stages.c.detail)
+        return set(connection.scalars(sa.select(files.c.key).join(stages, its_file).where(stages.c.stage == DAMAGED)))
+
+
+def unmark(connection: sa.Connection, key: str) -> None:
+    for asset, path in connection.execute(sa.select(files.c.asset, files.c.path).where(files.c.key == key)).all():
+        its_mark = stages.c.asset == asset, stages.c.stage == DAMAGED, stages.c.detail == path
+        connection.execute(stages.delete().where(*its_mark))
+
+
+def _smallest(blobs: Iterable[Blob], total: int) -> Iterator[Blob]:
+    for blob in sorted(blobs, key=lambda blob: blob.digest.size):
+        total -= blob.digest.size
+        if total <= 0:
+            return
+        yield blob
+
+
+def _noted_damage(store: Store, blob: Blob) -> str | None:
+    """What is wrong with a blob, according to the store's notes on it."""
+    head = store.head(Bucket.BLOBS, blob.key)
+    if problem := _size_damage(head, blob) or _parts_damage(store, blob):
+        return problem
+    assert head is not None
+    if head.sha256 is None:  # so are the large files of Hugging Face's clients, whose ETag counts their parts
+        return None if "-" in head.etag else CHANGED
+    if blob.digest.parts == 1:
+        expected = b64encode(blob.sha256).decode()
+    else:
+        expected = f"{b64encode(hashlib.sha256(b''.join(_parts(store, blob))).digest()).decode()}-{blob.digest.parts}"
+    return None if head.sha256 == expected else CHANGED
+
+
+def _size_damage(head: Head | None, blob: Blob) -> str | None:
+    if head is None:
+        return MISSING
+    if head.size != blob.digest.size:
+        return f"has {head.size:,} bytes instead of {blob.digest.size:,}"
+    return None
+
+
+def _parts_damage(store: Store, blob: Blob) -> str | None:
+    """A blob of several parts can't be downloaded without their digests."""
+    if blob.digest.parts == 1:
+        return None
+    try:
+        blob.digest.check_parts(_parts(store, blob))
+    except NotFound:
+        return "lacks the list of its parts"
+    except (Mismatch, ValueError, msgspec.MsgspecError):
+        return "has a damaged list of its parts"
+    return None
+
+
+def _parts(store: Store, blob: Blob) -> list[bytes]:
+    listed = decoding.decode(store.get(Bucket.BLOBS, parts_key(blob.key)), list[str])
+    return [bytes.fromhex(digest) for digest in listed]
