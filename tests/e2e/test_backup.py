@@ -31,6 +31,10 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         refused = new.polyshare("restore", str(tmp_path / "backup"), "--data", "mine", expect=1)
         assert "is not empty" in refused.stderr
         known = old.json("status", "local/large")["address"]
+        old.polyshare("fetch", "local/small", "-o", "seen")
+        old.polyshare("down")
+        old.up()  # makes a block, but no record
+        old.polyshare("verify", "seen")
         old.clean()  # this one burns down
 
         assert new.json("restore", str(tmp_path / "backup"))["assets"] == 2
@@ -40,9 +44,12 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         for name in ("large", "small"):
             new.polyshare("fetch", f"local/{name}", "-o", name)
             assert "refuted" not in new.polyshare("verify", name).stdout
+        assert new.json("check")["well"]
+        new.polyshare("verify", str(old.home / "seen"), environ={"XDG_STATE_HOME": str(old.home / ".local/state")})
         assert "create_token" in new.polyshare("audit").stdout
         new.polyshare("list", environ={"POLYSHARE_TOKEN": token})
         new.polyshare("dataset", "add", "small/small.csv", "--name", "small")
+        assert new.json("backup", str(tmp_path / "backup"))["copied_bytes"] < 100_000
     finally:
         old.clean()
         new.clean()

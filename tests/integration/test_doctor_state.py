@@ -14,7 +14,8 @@ from moto.server import ThreadedMotoServer
 from polyshare.catalogue import migrate
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.ledger.record import trust_root_document
-from polyshare.stack.doctor.cluster_state import Seen, buckets, database, ledger
+from polyshare.stack.doctor.cluster_access import Seen
+from polyshare.stack.doctor.cluster_state import buckets, database, ledger
 from polyshare.stack.doctor.machine import Finding
 from tests.support import minio, postgres_server
 from tests.support.cluster_api import api_server

@@ -1,4 +1,4 @@
-"""Commands of the embedded stack: up, down, doctor, rebuild, backup, restore."""
+"""Commands of the embedded stack: up, down, doctor, rebuild, service."""
 
 from __future__ import annotations
 
@@ -187,42 +187,6 @@ def remove(as_json: bool) -> None:
         echo_json({"removed": removed})
     else:
         echo("removed" if removed else "there is no such service")
-
-
-@click.command()
-@click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
-@_data
-@_json
-def backup(folder: Path, data: str | None, as_json: bool) -> None:
-    """Copy a registry of this machine to FOLDER. It can run meanwhile. The next backup copies only what is new.
-
-    The copy contains all keys of the registry: keep it as safe as the registry.
-    """
-    from polyshare.stack.embedded.backup import back_up
-    from polyshare.stack.layout import Layout
-
-    done = back_up(Layout.find(data), folder.absolute(), say=_ignore if as_json else _log)
-    if as_json:
-        echo_json(done)
-    else:
-        echo(f"{folder} has {done['objects']} objects; copied {done['copied_bytes'] / 1e6:,.1f} MB")
-
-
-@click.command()
-@click.argument("folder", type=click.Path(exists=True, file_okay=False, path_type=Path))
-@_data
-@_json
-def restore(folder: Path, data: str | None, as_json: bool) -> None:
-    """Make a registry on this machine from a backup in FOLDER."""
-    from polyshare.stack.embedded.backup import restore as run
-    from polyshare.stack.layout import Layout
-
-    layout = Layout.find(data)
-    counts = run(folder.absolute(), layout, say=_ignore if as_json else _log)
-    if as_json:
-        echo_json(counts)
-    else:
-        echo(f"restored {counts['assets']} assets to {layout.data}; start the registry with polyshare up")
 
 
 def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) -> None:

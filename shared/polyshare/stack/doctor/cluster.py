@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator, Mapping
 from polyshare import events
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.jobs.argo.kubernetes import PODS, SECRETS, KubernetesApi, Object, kind
-from polyshare.stack.doctor.cluster_state import Seen, buckets, database, environ, ledger
+from polyshare.stack.doctor.cluster_access import Seen, deployed_functions, environ
+from polyshare.stack.doctor.cluster_state import buckets, database, ledger
 from polyshare.stack.doctor.forward import readiness
 from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 
 _DEPLOYMENTS = kind("apps/v1", "deployments")
-_SERVICES = kind("serving.knative.dev/v1", "services")
 _REVISIONS = kind("serving.knative.dev/v1", "revisions")
 _BROKERS = kind("eventing.knative.dev/v1", "brokers")
 _TRIGGERS = kind("eventing.knative.dev/v1", "triggers")
@@ -115,10 +115,7 @@ def _version(deployment: Object) -> tuple[int, int] | None:
 
 def _functions(seen: Seen) -> Iterator[Finding]:
     seen.pods = [pod for pod in seen.cluster.list(PODS) if "deletionTimestamp" not in pod["metadata"]]
-    for service in seen.cluster.list(_SERVICES):
-        target = environ(service).get("FUNCTION_TARGET")
-        if target:
-            seen.services[target] = service
+    seen.services = deployed_functions(seen.cluster)
     revisions = {r["metadata"]["name"]: r for r in seen.cluster.list(_REVISIONS)}
     for function in FUNCTIONS:
         if function not in seen.services:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from hashlib import sha256
 from pathlib import Path
 
@@ -11,12 +10,14 @@ import sqlalchemy as sa
 
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import assets
-from polyshare.errors import Misconfigured
+from polyshare.domain.hashing import digest_bytes
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration.inbox_sources import status_key
+from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import Bucket
-from polyshare.stack.embedded.backup import _mirror, _put_all, _recognise, _restore_inbox, restore
-from polyshare.stack.layout import Layout
+from polyshare.stack.backup.folder import Backup, Index
+from polyshare.stack.backup.objects import Copier
+from polyshare.stack.backup.restore import recognise, restore_inbox
 from tests.fakes.store import MemoryStore
 from tests.support.world import ADMIN, World, rebuilt_on
 
@@ -29,23 +30,21 @@ class Vanishing(MemoryStore):
         return super().get_range(bucket, key, start, length)
 
 
-def test_drafts_are_not_restored(tmp_path: Path) -> None:
+def copy_inbox(store, folder):
+    copies = Copier(store, folder, {}).copy_bucket(Bucket.INBOX)
+    return Backup(folder, Index("", 0.0, "", [], {Bucket.INBOX: copies}))
+
+
+def test_inbox_objects_of_any_name_are_restored(tmp_path: Path) -> None:
     store, restored = Vanishing(), MemoryStore()
-    for key in ("acme/deleted.csv", "acme/table.csv"):
-        store.put(Bucket.INBOX, key, b"1,2")
-    _mirror(store, Bucket.INBOX, tmp_path, print)
-    _put_all(restored, Bucket.INBOX, tmp_path)
-    assert [found.key for found in restored.list(Bucket.INBOX)] == ["acme/table.csv"]
-
-
-def test_no_name_in_the_inbox_stops_a_backup(tmp_path: Path) -> None:
-    store, messages = MemoryStore(), list[str]()
-    for key in ("acme/" + "x" * 300, "acme/folder", "acme/folder/file", "acme/../../outside", "acme/table.csv"):
-        store.put(Bucket.INBOX, key, b"1,2")
-    _mirror(store, Bucket.INBOX, tmp_path / "inbox", messages.append)
-    assert (tmp_path / "inbox/acme/table.csv").read_bytes() == b"1,2"
-    assert not (tmp_path / "outside").exists()
-    assert len(messages) == 3
+    keys = {"acme/" + "x" * 300, "acme/folder", "acme/folder/file", "acme/../../outside", "acme/table.csv"}
+    for key in (*keys, "acme/deleted.csv"):
+        store.put(Bucket.INBOX, key, key.encode())
+    restore_inbox(restored, copy_inbox(store, tmp_path / "backup"), lambda seconds: None)
+    assert {one.key: restored.get(Bucket.INBOX, one.key).decode() for one in restored.list(Bucket.INBOX)} == {
+        key: key for key in keys
+    }
+    assert [path.name for path in tmp_path.iterdir()] == ["backup"]
 
 
 def test_a_full_disk_stops_a_backup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -53,31 +52,27 @@ def test_a_full_disk_stops_a_backup(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     store.put(Bucket.INBOX, "acme/table.csv", b"1,2")
     monkeypatch.setattr(store, "get_range", lambda *_: Path("/dev/full").write_bytes(b"1,2"))
     with pytest.raises(OSError, match="No space"):
-        _mirror(store, Bucket.INBOX, tmp_path, print)
+        copy_inbox(store, tmp_path)
+    assert not any(path.is_file() for path in tmp_path.rglob("*"))
 
 
-def test_a_file_can_replace_a_folder(tmp_path: Path) -> None:
-    store = MemoryStore()
-    store.put(Bucket.INBOX, "acme/data/1.csv", b"1,2")
-    _mirror(store, Bucket.INBOX, tmp_path, print)
-    store.delete(Bucket.INBOX, ["acme/data/1.csv"])
-    store.put(Bucket.INBOX, "acme/data", b"3,4")
-    _mirror(store, Bucket.INBOX, tmp_path, print)
-    assert (tmp_path / "acme/data").read_bytes() == b"3,4"
+def test_intact_copy_of_a_blob_wins_whichever_side_has_it(tmp_path: Path) -> None:
+    store, blob = MemoryStore(), Blob("acme/upload/blob", digest_bytes(b"right"))
+    copy = tmp_path / "objects/blobs" / blob.key
 
+    def back_up(known):
+        copier = Copier(store, tmp_path, {Bucket.BLOBS: known})
+        return *copier.copy_blobs([blob]), copier.copied_bytes
 
-def test_nobody_else_can_read_secrets_while_they_are_restored(tmp_path: Path) -> None:
-    kept = Layout(tmp_path / "backup/registry")
-    kept.make()
-    kept.trust_root.write_text("{}")
-    kept.settings.write_text('{"own": ["database"]}')  # ends the restore before it starts servers
-    before = os.umask(0o022)
-    try:
-        with pytest.raises(Misconfigured):
-            restore(tmp_path / "backup", Layout(tmp_path / "data"), say=print)
-    finally:
-        mask = os.umask(before)
-    assert mask == 0o077, "each file gets its own mode only after its content"
+    store.put(Bucket.BLOBS, blob.key, b"wrong")
+    assert back_up({}) == ({}, {blob.key: "does not match its digest"}, 0)
+    store.put(Bucket.BLOBS, blob.key, b"right")
+    known, _, _ = back_up({})
+    copy.write_bytes(b"rotten")
+    assert back_up(known)[1:] == ({}, 5)
+    store.put(Bucket.BLOBS, blob.key, b"wrong")
+    assert back_up(known)[1:] == ({}, 0)
+    assert copy.read_bytes() == b"right"
 
 
 @pytest.mark.parametrize("erased", [False, True])
@@ -98,18 +93,18 @@ def test_datasets_of_the_inbox_are_not_ingested_again_after_a_restore(tmp_path: 
     (asset,) = world.rows(sa.select(assets))
     if erased:
         world.govern("erase", asset.id, {"confirm": asset.id}, ADMIN)
-    _mirror(world.store, Bucket.INBOX, tmp_path / "inbox", print)
+    backup = copy_inbox(world.store, tmp_path)
     world.clock.time += 1000
     world.store.delete(Bucket.INBOX, [item.key for item in world.store.list(Bucket.INBOX)])
 
     def pause(seconds: float) -> None:
         world.clock.time += seconds
 
-    found = _restore_inbox(world.store, tmp_path / "inbox", pause)
+    found = restore_inbox(world.store, backup, pause)
     world.catalogue = Catalogue(f"sqlite:///{database}")
     world.ports = rebuilt_on(world.ports, world.catalogue)
     rebuild(world.ports)
-    _recognise(database, found, tmp_path / "inbox")
+    recognise(database, found, backup)
     world.settle(sweeps=3)
     assert len(world.rows(sa.select(assets))) == 1
     assert erased or b'"registered"' in world.store.get(Bucket.INBOX, status_key(source))

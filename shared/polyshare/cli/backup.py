@@ -1,0 +1,90 @@
+"""backup and restore, of the registry on this machine."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from polyshare.cli.output import Output, echo, following, style, when, with_json
+
+if TYPE_CHECKING:
+    from polyshare.stack.backup.restore import Restored
+
+_data = click.option(
+    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
+)
+
+
+@click.command()
+@click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
+@_data
+@click.option("--force", is_flag=True, help="Replace the backup of another registry, or a newer state of this one.")
+@click.option("--allow-damaged", is_flag=True, help="Back up a damaged registry, without the files that it lacks.")
+@with_json
+def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damaged: bool) -> None:
+    """Copy a registry of this machine to FOLDER. It can run meanwhile. The next backup copies only what is new.
+
+    The previous backup stays until the new one is complete. The copy contains all keys of the registry: keep it as
+    safe as the registry.
+    """
+    from polyshare.stack.backup.write import back_up
+    from polyshare.stack.layout import Layout
+
+    layout = Layout.find(data)
+    done = back_up(layout, folder.absolute(), force=force, allow_damaged=allow_damaged, say=out.progress.note)
+
+    def print_text() -> None:
+        for one in done.damage:
+            echo(f"{style('not backed up', fg='red')}  {one}")
+        echo(f"{folder} has {done.objects} objects; copied {done.copied_bytes / 1e6:,.1f} MB")
+
+    out.answer(done, print_text)
+
+
+@click.command()
+@click.argument("folder", type=click.Path(exists=True, file_okay=False, path_type=Path))
+@_data
+@click.option("--allow-damaged", is_flag=True, help="Restore the intact part of a damaged backup.")
+@with_json
+def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) -> None:
+    """Check the backup in FOLDER, and make a registry on this machine from it."""
+    from polyshare.stack.backup.restore import restore as run
+    from polyshare.stack.layout import Layout
+
+    layout = Layout.find(data)
+    with out.steps() as say:
+        done = run(folder.absolute(), layout, allow_damaged=allow_damaged, say=say)
+
+    def print_text() -> None:
+        echo(f"restored {done.counts['assets']} assets to {layout.data}, as they were on {when(done.time)}")
+        _print_losses(done)
+        _print_witnesses(done, option="" if data is None else f" --data {data}")
+
+    out.answer({**done.counts, "time": done.time, "damage": done.damage, "witnesses": done.witnesses}, print_text)
+
+
+def _print_losses(done: Restored) -> None:
+    for one in done.damage:
+        echo(f"{style('not restored', fg='red')}  {one}")
+    echo("Everything after that time is lost: new assets, results, aliases, and changes of access.")
+    echo("Repeat later revocations and erasures, and revoke tokens again. Unfinished uploads must start again.")
+    if done.counts["rerun"]:
+        echo(f"Unfinished jobs that will run again: {done.counts['rerun']}.")
+    echo("Clients that saw lost records report a rewritten ledger, until their users run polyshare trust accept.")
+
+
+def _print_witnesses(done: Restored, option: str) -> None:
+    from polyshare.ledger.embedded.log import Standing
+
+    for url, standing in done.witnesses.items():
+        echo(f"The witness {url} {standing}.")
+    if Standing.AHEAD in done.witnesses.values():
+        echo(style("So the ledger has lost records, and such a witness never signs this log again.", bold=True))
+        echo("Restore a newer backup if you have one. Otherwise, begin a new log:")
+        following(f"polyshare witness new-log{option}")
+        return
+    if Standing.SILENT in done.witnesses.values():
+        echo(f"When it answers again, polyshare witness list{option} shows whether it still signs.")
+    following(f"polyshare up{option}")

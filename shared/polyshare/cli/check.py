@@ -1,0 +1,110 @@
+"""check: finds damage in a registry or a backup."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from polyshare.cli.output import Output, echo, style, with_json
+from polyshare.errors import Conflict, Invalid
+
+if TYPE_CHECKING:
+    from polyshare.context import Ports
+    from polyshare.operations.recovery.check import Checked, Damage
+
+
+@click.command()
+@click.argument("backup", required=False, type=click.Path(exists=True, file_okay=False, path_type=Path))
+@click.option(
+    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
+)
+@click.option("--cluster", is_flag=True, help="Check the registry on the cluster of KUBECONFIG.")
+@click.option("--namespace", metavar="NAME", help="Its namespace.  [default: polyshare]")
+@click.option("--restart", is_flag=True, help="Begin anew, instead of continuing an interrupted check.")
+@with_json
+def check(
+    out: Output, backup: Path | None, data: str | None, cluster: bool, namespace: str | None, restart: bool
+) -> int:
+    """Compare every file with its digest, and every asset with the ledger. Exit code 1 if anything is damaged.
+
+    This reads the registry of this machine, which can run meanwhile, or the folder BACKUP. An interrupted check
+    continues when you run it again.
+    """
+    if sum(map(bool, (backup, data, cluster))) > 1:
+        raise Invalid("check one thing at a time: a backup, --data or --cluster")
+    if namespace and not cluster:
+        raise Invalid("--namespace goes with --cluster")
+    if backup and (backup / "trust_root.json").exists():  # a data folder
+        backup, data = None, str(backup)
+    if backup:
+        checked, damage = _check_backup(out, backup.absolute(), restart)
+    else:
+        with _registry(out, data, cluster, namespace) as ports:
+            checked, damage = _check_registry(out, ports, restart)
+
+    def print_text() -> None:
+        for one in damage:
+            echo(f"{style('damaged', fg='red', bold=True)}  {one}")
+        verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
+        objects = f"{checked.objects:,} objects ({checked.bytes / 1e6:,.1f} MB)"
+        echo(f"checked {checked.assets:,} assets and {objects}; {verdict}")
+        if damage and backup:
+            echo("If the registry is intact, delete the damaged files from the backup, and back up again.")
+        elif any(one.key for one in damage):
+            echo("To repair a file, register it again in the same organisation, under any name.")
+
+    counts = {"assets": checked.assets, "objects": checked.objects, "bytes": checked.bytes}
+    out.answer({"well": not damage, **counts, "damage": damage}, print_text)
+    return 1 if damage else 0
+
+
+def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[Checked, list[Damage]]:
+    from polyshare.stack.backup.folder import locked
+    from polyshare.stack.backup.inspect import inspect, open_backup
+    from polyshare.stack.resumable import resumable
+
+    with locked(folder, writing=False):
+        backup = open_backup(folder)
+        with resumable(f"{folder} {backup.index.time}", restart, out.progress.note) as (checked, save):
+            return checked, inspect(backup, checked, out.progress, save)[1]
+
+
+def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[Checked, list[Damage]]:
+    from polyshare.operations.recovery.check import check as run
+    from polyshare.stack.resumable import resumable
+
+    registry = f"{ports.settings.trust_root['registry']} {ports.settings.data}"
+    with resumable(registry, restart, out.progress.note) as (checked, save):
+        return checked, run(ports, checked, out.progress, save)
+
+
+@contextmanager
+def _registry(out: Output, data: str | None, cluster: bool, namespace: str | None) -> Iterator[Ports]:
+    if cluster:
+        from polyshare.jobs.argo.kubernetes import KubernetesApi
+        from polyshare.stack.doctor.cluster_access import Seen, cluster_ports, deployed_functions
+
+        api = KubernetesApi.of_kubeconfig(namespace or "polyshare")
+        with cluster_ports(Seen(api, deployed_functions(api))) as ports:
+            yield ports
+    elif data is None and "POLYSHARE_S3_ENDPOINT" in os.environ and "POLYSHARE_LEDGER_RPC" in os.environ:
+        from polyshare.bootstrap import build
+        from polyshare.settings import Settings
+
+        with closing(build(Settings.read(os.environ))) as ports:  # inside a cluster, with the functions' settings
+            yield ports
+    else:
+        from polyshare.stack.embedded.opened import opened
+        from polyshare.stack.formats import FORMAT, format_of
+        from polyshare.stack.layout import Layout
+
+        layout = Layout.find(data)
+        if 1 < (format_of(layout) or FORMAT) < FORMAT:
+            raise Conflict(f"the registry in {layout.data} has an older format: migrate it first, with polyshare up")
+        with opened(layout, out.progress.note) as ports:
+            yield ports

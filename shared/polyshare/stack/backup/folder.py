@@ -1,0 +1,188 @@
+"""The folder of a backup.
+
+    backup.json                       the index. Replacing it commits a backup; files that it doesn't name are leftovers
+    backup.lock                       locked while the folder is in use; has the address of the registry's contract
+    registry-<random>/                ledger, keys and database, as in a data folder
+    objects/blobs/<key>               a blob never changes, so consecutive backups share its file
+    objects/{journal,inbox}/<SHA-256> these objects can change, so a new version gets a file of its own
+
+Up to format 3, there was no index: the folder had `registry/`, and `objects/<bucket>/<key>` for all buckets.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+from bisect import bisect_left
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+import msgspec
+
+from polyshare.domain import decoding
+from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
+from polyshare.ports import Bucket, Head, Listed
+from polyshare.stack.layout import Layout, read_json
+
+INDEX, LOCK, OBJECTS = "backup.json", "backup.lock", "objects"
+STATE = "registry"  # the name of the state's folder up to format 3, and its beginning since
+_LAST_CHARACTER = chr(0x10FFFF)
+
+
+class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A file of a backup."""
+
+    path: str  # in the backup's folder
+    size: int
+    sha256: str = ""  # empty for blobs, whose digests are in the journal, and up to format 3
+    modified: float = 0.0  # this and the next: of the object in the store
+    etag: str = ""
+    stamp: str = ""  # see `stamp_of`
+
+    def __post_init__(self) -> None:
+        if self.path.startswith("/") or ".." in self.path.split("/"):
+            raise ValueError(f"{self.path!r} is outside of the backup")
+
+
+class Index(msgspec.Struct, frozen=True):
+    """The content of a backup."""
+
+    registry: str  # the address of its contract
+    time: float  # Unix seconds
+    state: str  # the name of the folder with the ledger, the keys and the database
+    files: list[Copy]  # in that folder
+    objects: dict[Bucket, dict[str, Copy]]  # by key
+
+    def copies(self) -> Iterator[Copy]:
+        yield from self.files
+        for bucket in self.objects.values():
+            yield from bucket.values()
+
+
+@dataclass(frozen=True)
+class Backup:
+    """A backup, with the methods of `ports.Store` that read objects. They treat a missing file as a missing object."""
+
+    folder: Path
+    index: Index
+
+    @classmethod
+    def find(cls, folder: Path) -> Backup | None:
+        """None if the folder has no backup. Raises Invalid if its index is damaged."""
+        if (folder / INDEX).exists():
+            try:
+                return cls(folder, decoding.decode((folder / INDEX).read_bytes(), Index))
+            except (msgspec.MsgspecError, UnicodeError) as error:
+                raise Invalid(f"{folder / INDEX}, the index of the backup, is damaged: {error}") from error
+        if any((folder / STATE / name).exists() for name in ("ledger", "secrets", "trust_root.json")):
+            return cls(folder, _index_of_format_3(folder))
+        return None
+
+    @property
+    def state(self) -> Layout:
+        return Layout(self.folder / self.index.state)
+
+    def head(self, bucket: Bucket, key: str) -> Head | None:
+        with suppress(NotFound):
+            return Head(self._path(bucket, key).stat().st_size, "", None)
+        return None
+
+    def list(self, bucket: Bucket, prefix: str = "") -> Iterator[Listed]:
+        keys = self._sorted_keys[bucket]
+        for key in keys[bisect_left(keys, prefix) : bisect_left(keys, prefix + _LAST_CHARACTER)]:
+            copy = self.index.objects[bucket][key]
+            yield Listed(key, copy.size, copy.etag, copy.modified)
+
+    def get(self, bucket: Bucket, key: str) -> bytes:
+        return self._path(bucket, key).read_bytes()
+
+    def get_range(self, bucket: Bucket, key: str, start: int, length: int) -> bytes:
+        try:
+            with self._path(bucket, key).open("rb") as file:
+                file.seek(start)
+                return file.read(length)
+        except OSError as error:
+            raise Unavailable(f"{error.filename or key}: {error.strerror}") from error
+
+    @cached_property
+    def _sorted_keys(self) -> dict[Bucket, Sequence[str]]:
+        return {bucket: sorted(copies) for bucket, copies in self.index.objects.items()}
+
+    def _path(self, bucket: Bucket, key: str) -> Path:
+        copy = self.index.objects[bucket].get(key)
+        if copy is None or not (self.folder / copy.path).is_file():
+            raise NotFound(f"the backup has no object {key} of the {bucket} bucket")
+        return self.folder / copy.path
+
+
+def copy_damage(folder: Path, copy: Copy) -> str | None:
+    """What is wrong with a file, according to the index."""
+    try:
+        size = (folder / copy.path).stat().st_size
+        if size != copy.size:
+            return f"has {size:,} bytes instead of {copy.size:,}"
+        if copy.sha256 and sha256_of(folder / copy.path) != copy.sha256:
+            return "does not match its digest"
+    except FileNotFoundError:
+        return "is missing"
+    except OSError as error:
+        return f"can't be read: {error.strerror}"
+    return None
+
+
+def stamp_of(path: Path) -> str:
+    """Changes whenever a file is written, so a file with its old stamp need not be read. Empty if it is missing."""
+    with suppress(FileNotFoundError):
+        status = path.stat()
+        return f"{status.st_size}-{status.st_mtime_ns}-{status.st_ctime_ns}"
+    return ""
+
+
+def sha256_of(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def files_below(folder: Path) -> list[Path]:
+    return sorted(path for path in folder.rglob("*") if path.is_file())
+
+
+def state_folders(folder: Path) -> list[Path]:
+    """Those of the backup, of earlier ones, and of interrupted ones."""
+    return [*folder.glob(STATE), *folder.glob(f"{STATE}-{'[0-9a-f]' * 8}")]
+
+
+@contextmanager
+def locked(folder: Path, *, writing: bool) -> Iterator[None]:
+    """Lock the folder for one writer, or for several readers. Raises Conflict if it is in use."""
+    if not writing and not (folder / LOCK).exists():  # of format 3, or on a disk that is read-only
+        yield
+        return
+    with (folder / LOCK).open("a" if writing else "r") as file:
+        try:
+            fcntl.flock(file, (fcntl.LOCK_EX if writing else fcntl.LOCK_SH) | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise Conflict(f"another backup, check or restore is using {folder}: wait until it has ended") from None
+        yield
+
+
+def _index_of_format_3(folder: Path) -> Index:
+    def copy_of(path: Path) -> Copy:
+        status = path.stat()
+        return Copy(path.relative_to(folder).as_posix(), status.st_size, modified=status.st_mtime)
+
+    def objects_of(bucket: Path) -> dict[str, Copy]:
+        paths = (path for path in files_below(bucket) if path.parent != bucket)  # each key has a folder; drafts don't
+        return {path.relative_to(bucket).as_posix(): copy_of(path) for path in paths}
+
+    state = Layout(folder / STATE)
+    return Index(
+        registry=(read_json(state.trust_root) or {}).get("registry", ""),
+        time=(state.database if state.database.exists() else state.data).stat().st_mtime,
+        state=STATE,
+        files=[copy_of(path) for path in files_below(state.data)],
+        objects={bucket: objects_of(folder / OBJECTS / bucket) for bucket in Bucket},
+    )

@@ -1,0 +1,131 @@
+"""Checks a backup as `polyshare check` checks a registry: on a temporary catalogue and a copy of its ledger."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import cast
+
+import msgspec
+
+from polyshare.bootstrap import build
+from polyshare.context import Ports
+from polyshare.errors import Invalid, Misconfigured
+from polyshare.ledger.embedded import node
+from polyshare.operations.recovery.check import Checked, Damage, check
+from polyshare.operations.recovery.rebuild import rebuild_from
+from polyshare.ports import Bucket, Store
+from polyshare.settings import Settings
+from polyshare.stack.backup.folder import INDEX, LOCK, Backup, copy_damage
+from polyshare.stack.backup.journal import gaps, read_document, read_entries
+from polyshare.stack.backup.state import FILES
+from polyshare.stack.formats import check_format
+from polyshare.stack.layout import read_json
+from polyshare.transport.progress import Progress
+
+_ESSENTIAL = (  # a restore would go on without these, as another registry or with other keys
+    *FILES,
+    *("catalogue.sqlite", "ledger/journal", "ledger/owner.key", "ledger/writer.key", "ledger/log/log.key"),
+    *("secrets/issuer.jwk", "secrets/inbox_seed"),
+)
+_MOST_LINES = 20  # in a message
+
+
+def open_backup(folder: Path) -> Backup:
+    """Raises Invalid if the folder has no backup, Conflict if this release can't open it."""
+    backup = Backup.find(folder)
+    if backup is None:
+        cause = "its first backup did not finish, or it lost" if (folder / LOCK).exists() else "it has no"
+        raise Invalid(f"{folder} is not a complete backup: {cause} {INDEX}")
+    check_format(backup.state)
+    return backup
+
+
+def inspect(
+    backup: Backup, checked: Checked, progress: Progress, on_step: Callable[[], None] = lambda: None
+) -> tuple[Backup, list[Damage]]:
+    """The intact part of a backup, and all damage. The other arguments are those of `check`. Changes nothing."""
+    backup, damage = _check_files(backup)
+    entries = read_entries(backup)
+    if backup.state.database.exists():
+        damage += gaps(backup.state.database, entries)
+    try:
+        with _temporary_registry(backup) as ports:
+            rebuild_from(ports, [(entry.registration, entry.changes) for entry in entries.values()])
+            damage += check(ports, checked, progress, on_step)
+    except Misconfigured as error:
+        damage.append(Damage("the ledger", f"can't be opened, so no asset was checked: {error.message}"))
+    damaged_keys = {one.key for one in damage}
+    damage = [_with_place(backup, one) for one in damage]
+    blobs = {key: copy for key, copy in backup.index.objects[Bucket.BLOBS].items() if key not in damaged_keys}
+    index = msgspec.structs.replace(backup.index, objects={**backup.index.objects, Bucket.BLOBS: blobs})
+    return Backup(backup.folder, index), damage
+
+
+def listed(damage: Sequence[Damage]) -> str:
+    """Lines for a message."""
+    lines = [str(one) for one in damage[:_MOST_LINES]]
+    if len(damage) > _MOST_LINES:
+        lines.append(f"and {len(damage) - _MOST_LINES:,} more, which polyshare check lists")
+    return "\n".join(lines)
+
+
+def _with_place(backup: Backup, damage: Damage) -> Damage:
+    """Name the file of a damaged blob, which its owner has to delete before the next backup copies it again."""
+    if damage.key is None or backup.head(Bucket.BLOBS, damage.key) is None:
+        return damage
+    path = backup.index.objects[Bucket.BLOBS][damage.key].path
+    return Damage(damage.subject, f"{damage.problem} ({path})", damage.key)
+
+
+def _check_files(backup: Backup) -> tuple[Backup, list[Damage]]:
+    """Compare all files but the blobs with the index. Returns the backup without its damaged objects."""
+    index, damage = backup.index, []
+    for copy in index.files:
+        if problem := copy_damage(backup.folder, copy):
+            damage.append(Damage(copy.path, problem))
+    unlisted = {f"{index.state}/{name}" for name in _ESSENTIAL} - {copy.path for copy in index.files}
+    damage += [Damage(path, "is missing") for path in sorted(unlisted)]
+    objects = {bucket: dict(copies) for bucket, copies in index.objects.items()}
+    for bucket in (Bucket.JOURNAL, Bucket.INBOX):
+        for key, copy in index.objects[bucket].items():
+            if problem := copy_damage(backup.folder, copy) or _json_damage(backup, bucket, key):
+                damage.append(Damage(copy.path, f"the object {key} of the {bucket} {problem}"))
+                del objects[bucket][key]
+    return Backup(backup.folder, msgspec.structs.replace(index, objects=objects)), damage
+
+
+def _json_damage(backup: Backup, bucket: Bucket, key: str) -> str | None:
+    """Up to format 3, a backup had no digests of its journal."""
+    is_malformed = bucket == Bucket.JOURNAL and read_document(backup, key) is None
+    return "is not valid JSON" if is_malformed else None
+
+
+@contextmanager
+def _temporary_registry(backup: Backup) -> Iterator[Ports]:
+    """Ports with an empty catalogue. They have no log, so no witness hears of them. Raises Misconfigured."""
+    with tempfile.TemporaryDirectory(prefix="polyshare-") as temporary:
+        ledger, saved = node.NodeFolder.of(temporary), node.NodeFolder.of(backup.state.data)
+        if not saved.path.is_dir():
+            raise Misconfigured(f"{saved.path} is missing")
+        shutil.copytree(saved.path, ledger.path)
+        settings = Settings(
+            database=f"sqlite:///{temporary}/catalogue.sqlite",
+            s3_endpoint="",
+            functions_url="",
+            event_token_file="",
+            jwt_issuer="",
+            jwks_file="",
+            ledger_rpc=ledger.url,
+            trust_root=read_json(backup.state.trust_root) or {},
+        )
+        process = node.start(ledger)
+        try:
+            with closing(replace(build(settings), store=lambda: cast("Store", backup))) as ports:
+                yield ports
+        finally:
+            node.stop(process, ledger)

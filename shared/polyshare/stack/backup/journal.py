@@ -1,0 +1,100 @@
+"""The journal in a backup: which assets it has, which blobs they need, and what it lacks."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+
+from polyshare.domain import decoding
+from polyshare.errors import NotFound
+from polyshare.operations import journal
+from polyshare.operations.recovery.check import Damage, name_of
+from polyshare.ports import Bucket
+from polyshare.stack.backup.folder import Backup
+
+_REGISTERED = """
+    SELECT id, organisation, name, version, journalled FROM assets
+    WHERE record IS NOT NULL AND state NOT IN ('uploading', 'registering')
+"""
+
+
+@dataclass(slots=True)
+class Entry:
+    """The journal of one asset."""
+
+    registration: dict[str, Any] = field(default_factory=dict)
+    changes: list[dict[str, Any]] = field(default_factory=list)
+
+    @property
+    def name(self) -> str:
+        return name_of(SimpleNamespace(**self.registration))
+
+    @property
+    def is_erased(self) -> bool:
+        return journal.is_erased(self.registration, self.changes)
+
+    @property
+    def files(self) -> list[dict[str, Any]]:
+        return journal.live_files(self.registration, self.changes)
+
+    @property
+    def links(self) -> list[str]:
+        """The ids of its parents and of its previous version."""
+        parents = [link["parent"] for link in self.registration["parents"]]
+        return [*parents, *filter(None, [self.registration["supersedes"]])]
+
+
+def read_entries(backup: Backup) -> dict[str, Entry]:
+    """By asset. Objects that can't be read are left out: `gaps` reports their assets."""
+    entries: dict[str, Entry] = defaultdict(Entry)
+    for key in sorted(backup.index.objects[Bucket.JOURNAL]):
+        asset, _, name = key.partition("/")
+        document = read_document(backup, key)
+        if document is None:
+            continue
+        if name == journal.REGISTRATION:
+            entries[asset].registration = document
+        else:
+            entries[asset].changes.append(document)
+    for entry in entries.values():
+        if entry.registration.get("erased"):  # the erasure was about to delete its changes
+            entry.changes.clear()
+    return {asset: entry for asset, entry in entries.items() if entry.registration}
+
+
+def read_document(backup: Backup, key: str) -> dict[str, Any] | None:
+    """None if the object is missing, or no JSON."""
+    with suppress(NotFound, msgspec.MsgspecError, UnicodeError):
+        return decoding.decode(backup.get(Bucket.JOURNAL, key), dict[str, Any])
+    return None
+
+
+def gaps(database: Path, entries: dict[str, Entry]) -> Iterator[Damage]:
+    """What a database that was saved before the journal knows, and the journal lacks."""
+    try:
+        rows = query(database, _REGISTERED)
+    except sqlite3.Error as error:
+        yield Damage(database.name, f"can't be read, so the audit log, tokens and webhooks are lost: {error}")
+        return
+    for row in (SimpleNamespace(**row) for row in rows):
+        entry = entries.get(row.id)
+        if entry is None:
+            yield Damage(name_of(row), "the journal lacks it")
+        elif len(entry.changes) < row.journalled and not entry.is_erased:
+            missing = row.journalled - len(entry.changes)
+            yield Damage(name_of(row), f"the journal lacks {missing} of its {row.journalled} changes")
+
+
+def query(database: Path, statement: str, *values: object) -> list[sqlite3.Row]:
+    """Read a saved database without any change to its folder. Raises sqlite3.Error."""
+    with closing(sqlite3.connect(f"{database.as_uri()}?immutable=1&mode=ro", uri=True)) as connection:
+        connection.row_factory = sqlite3.Row
+        return connection.execute(statement, values).fetchall()

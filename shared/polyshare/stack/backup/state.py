@@ -1,0 +1,65 @@
+"""Copies the files of a data folder that a backup needs: ledger, keys and database."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sqlite3
+from contextlib import closing, suppress
+
+import httpx
+
+from polyshare.context import Ports
+from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.stack.embedded.parts import holder
+from polyshare.stack.formats import FORMAT, format_of, write_format
+from polyshare.stack.layout import Layout
+
+FILES = ("store/conf/s3.json", "trust_root.json", "jwks.json", "ports.json")  # the first has the keys of inboxes
+_SECONDS = 30.0
+
+
+def copy_state(ports: Ports, source: Layout, target: Layout) -> None:
+    """The ledger comes first: a restore writes to it again what only the journal has."""
+    target.make()
+    _log_newest_block(ports, source)
+    _copy_ledger(NodeFolder.of(source.data), NodeFolder.of(target.data))
+    for name in ("secrets", "caddy"):  # without its certificates, Caddy makes an authority that no client trusts
+        if (source.data / name).exists():
+            shutil.copytree(source.data / name, target.data / name, dirs_exist_ok=True)
+    if (sources := source.environments / "sources").exists():  # which unfinished jobs and old models name
+        shutil.copytree(sources, target.data / "environments" / "sources")
+    for name in FILES:
+        shutil.copy2(source.data / name, target.data / name)
+    write_format(target, format_of(source) or FORMAT)
+    with closing(sqlite3.connect(source.database)) as live, closing(sqlite3.connect(target.database)) as saved:
+        live.backup(saved)
+
+
+def ledger_position(layout: Layout) -> int | None:
+    """A number that grows with each transaction; None while records are waiting to be written."""
+    with closing(sqlite3.connect(layout.database)) as connection:
+        waiting = connection.execute("SELECT 1 FROM writes WHERE state IN ('pending', 'sent') LIMIT 1").fetchone()
+    return None if waiting else NodeFolder.of(layout.data).journal.path.stat().st_size
+
+
+def _log_newest_block(ports: Ports, layout: Layout) -> None:
+    """Else the log would get an entry after the backup, and a restore would lose that without losing a record."""
+    registry = ports.settings.trust_root["registry"]
+    if holder(layout) == os.getpid():  # the registry is stopped
+        ports.ledger().prove(bytes.fromhex(registry[2:]))
+        return
+    with suppress(httpx.HTTPError):  # the registry writes the log itself: it may run as another user
+        url = ports.settings.functions_url.format(function="prove")
+        httpx.get(f"{url}/proof/{registry}", timeout=_SECONDS, trust_env=False)
+
+
+def _copy_ledger(source: NodeFolder, target: NodeFolder) -> None:
+    """While nothing is written to the ledger, in the order of the names: a checkpoint needs what was written before."""
+    with source.journal.locked():
+        for path in sorted(source.path.rglob("*")):
+            if path.is_file() and source.home not in path.parents and not path.name.startswith("."):
+                copy = target.path / path.relative_to(source.path)
+                copy.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+                with suppress(FileNotFoundError):  # an old checkpoint, which the node just removed
+                    shutil.copy2(path, copy)

@@ -1,0 +1,34 @@
+"""The ports of an embedded registry, for the commands of its operator."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
+
+from polyshare.bootstrap import build
+from polyshare.context import Ports
+from polyshare.errors import Misconfigured
+from polyshare.settings import Settings
+from polyshare.stack import listening
+from polyshare.stack.embedded.parts import Stack, hold, holder
+from polyshare.stack.formats import check_format
+from polyshare.stack.layout import Layout
+
+
+@contextmanager
+def opened(layout: Layout, say: Callable[[str], None]) -> Iterator[Ports]:
+    """If the registry is stopped, its store and its chain run during the block. Raises Misconfigured, Conflict."""
+    if not layout.trust_root.exists():
+        raise Misconfigured(f"there is no registry in {layout.data}: set its folder with --data")
+    check_format(layout)
+    with ExitStack() as started:
+        if holder(layout) is None:
+            started.enter_context(hold(layout))
+            stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
+            started.callback(stack.stop)
+            stack.start_servers()
+        settings = Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})
+        if settings.database == f"sqlite:///{layout.database}" and not layout.database.exists():
+            raise Misconfigured(f"the database {layout.database} is missing: restore it with polyshare rebuild")
+        yield started.enter_context(closing(build(replace(settings, background=False))))

@@ -1,0 +1,43 @@
+"""Keeps the progress of `polyshare check` in a file, so that an interrupted check continues."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from hashlib import sha256
+from pathlib import Path
+
+import msgspec
+
+from polyshare.domain import decoding
+from polyshare.operations.recovery.check import Checked
+from polyshare.private_files import write_private
+
+_SAVE_SECONDS = 1.0
+
+
+@contextmanager
+def resumable(target: str, restart: bool, say: Callable[[str], None]) -> Iterator[tuple[Checked, Callable[[], None]]]:
+    """The progress of checking `target`, and a function that saves it now and then. It is deleted at a normal end."""
+    folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare" / "checks"
+    path = folder / sha256(target.encode()).hexdigest()
+    checked, due = Checked(), 0.0
+    if not restart:
+        with suppress(OSError, UnicodeError, msgspec.MsgspecError):
+            checked = decoding.decode(path.read_bytes(), Checked)
+            day = time.strftime("%Y-%m-%d %H:%M", time.localtime(path.stat().st_mtime))
+            say(f"continuing the check of {day} after {checked.objects:,} objects; --restart begins anew")
+
+    def save() -> None:
+        nonlocal due
+        if time.monotonic() > due:
+            due = time.monotonic() + _SAVE_SECONDS
+            with suppress(OSError):  # containers may have no writable home
+                folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+                write_private(path, msgspec.json.encode(checked))
+
+    yield checked, save
+    with suppress(OSError):
+        path.unlink()
