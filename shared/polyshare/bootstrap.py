@@ -96,7 +96,7 @@ def _detach(work: Callable[[], None]) -> None:
 
 def _issuers(settings: Settings) -> list[Issuer]:
     """The registry's issuer, and the one of people if it is another."""
-    own = Issuer(settings.jwt_issuer, settings.jwks_file, lists_all_roles=not settings.data)
+    own = Issuer(settings.jwt_issuer, settings.jwks_file, is_embedded=bool(settings.data))
     people = replace(
         Issuer(settings.oidc_issuer) if settings.oidc_issuer else own,
         audience=settings.oidc_audience,

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0302"  # the newest of migrations/versions, which results in these tables
+REVISION = "0401"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -370,6 +370,7 @@ webhooks = sa.Table(
     sa.Column("failed", sa.Double),
     sa.Column("failure", sa.Text),
     sa.Column("disabled", sa.Text),
+    sa.Column("expires", sa.Double),  # with its creator's login; NULL for a machine, and from format 3
 )
 
 deliveries = sa.Table(

@@ -20,7 +20,7 @@ def webhook() -> None:
 @click.option("--organisation", metavar="ORG", help="Read as a member of this one, if you are in several.")
 @with_json
 def add(out: Output, url: str, on: tuple[str, ...], only: str | None, organisation: str | None) -> None:
-    """Send events to URL, and print the secret of their signatures. Repeat it to enable a disabled webhook."""
+    """Send events to URL, and print the secret of their signatures. Repeat it to enable or renew a webhook."""
     with out.client() as client:
         added = client.add_webhook(url, ",".join(on) if on else None, only=only, organisation=organisation)
     out.answer(added, lambda: _print([added]))
@@ -30,7 +30,7 @@ def add(out: Output, url: str, on: tuple[str, ...], only: str | None, organisati
 @webhook.command("list")
 @with_json
 def list_(out: Output) -> None:
-    """Show your webhooks and their failures. Admins see all of their organisations."""
+    """Show your webhooks, their failures and when they end. Admins see all of their organisations."""
     with out.client() as client:
         found = client.webhooks()
     out.answer(found, lambda: _print(found.webhooks))
@@ -57,6 +57,14 @@ def remove(out: Output, webhook: str) -> None:
     out.answer(others, lambda: echo(f"removed {webhook}"))
 
 
+def _end(hook: Webhook) -> str | None:
+    if hook.disabled:
+        return None
+    if hook.expires is None:
+        return "not known yet; its events wait for its creator's next request"
+    return f"{when(hook.expires)}; to renew it, its creator adds it again with a newer login or token"
+
+
 def _print(hooks: list[Webhook]) -> None:
     if not hooks:
         echo("none")
@@ -74,6 +82,7 @@ def _print(hooks: list[Webhook]) -> None:
                 ("last failure", hook.failed and f"{when(hook.failed)}: {hook.failure}"),
                 ("pending events", hook.pending or None),
                 ("dropped events", hook.dropped or None),
+                ("ends", _end(hook)),
                 ("disabled", hook.disabled and f"{hook.disabled}; add it again to enable it"),
                 ("secret", hook.secret),
             ]

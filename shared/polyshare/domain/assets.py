@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from polyshare.errors import Invalid
 
+LATEST_TIME = 1e11  # Unix seconds; the API has no later times
 _NAME = re.compile(r"[a-z0-9](?:[a-z0-9._-]{0,62}[a-z0-9])?")
 _ALIAS = re.compile(r"(?=[a-z])" + _NAME.pattern)  # begins with a letter, unlike a version
 _VERSION = re.compile(r"[1-9][0-9]{0,8}")
@@ -97,12 +98,22 @@ class Caller:
     subject: str
     organisations: Mapping[str, Role] = field(default_factory=dict)
     is_machine: bool = False
+    access_until: float = field(default=LATEST_TIME, compare=False)  # of a person's webhooks, without another login
 
     def role(self, organisation: str) -> Role | None:
         return self.organisations.get(organisation)
 
 
 ANONYMOUS = Caller("")
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """A person's roles according to an issuer, at the Unix time `issued`."""
+
+    caller: Caller
+    issued: float
+    is_embedded: bool  # a token of the embedded issuer says nothing about the organisations that it leaves out
 
 
 def check_name(text: str, what: str = "name") -> str:

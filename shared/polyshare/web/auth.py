@@ -16,13 +16,13 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from polyshare.domain.assets import ANONYMOUS, Caller, Role
+from polyshare.domain.assets import ANONYMOUS, LATEST_TIME, Caller, Login, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
-from polyshare.operations.governance.tokens import Login
 from polyshare.web.issuer_keys import IssuerKeys
 
 AUDIENCE = "polyshare"
 ALGORITHMS = ["EdDSA", "Ed25519", "ES256", "ES384", "ES512", "RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]
+_MEMBERSHIP_SECONDS = 7 * 86_400.0  # for which an external issuer's token shows that a person is a member
 _MAX_CACHED = 1024  # cached tokens
 _MAX_HEADER = 16 * 1024  # bytes; a header can have a chain of certificates
 
@@ -36,7 +36,17 @@ class Issuer:
     audience: str = AUDIENCE
     groups: Mapping[str, Mapping[str, str]] = field(default_factory=dict)  # group → {organisation: role}
     groups_claim: str = "groups"
-    lists_all_roles: bool = True  # False: a token says nothing about the organisations that it leaves out
+    is_embedded: bool = False  # whether its tokens come from `up`, `login --user` and `invite`
+
+    def access_until(self, issued: float, expires: float) -> float:
+        """When the access that a token shows has ended, unless a newer token follows.
+
+        The operator chooses how long a token of the embedded issuer lasts. Other issuers' tokens often last minutes,
+        and they don't report that a person has left.
+        """
+        if self.is_embedded:
+            return expires
+        return max(expires, issued + _MEMBERSHIP_SECONDS)
 
     def roles(self, claims: Mapping[str, Any]) -> dict[str, Role]:
         """The caller's role in each organisation. Raises Unauthenticated."""
@@ -133,8 +143,10 @@ class Authenticator:
             raise Unauthenticated("the token has no exp claim, or no sub claim of 1 to 255 characters")
         if isinstance(claims.get("nbf"), int | float) and claims["nbf"] > now + 60:
             raise Unauthenticated("the token is not valid yet: check this machine's clock")
-        issued = claims["iat"] if isinstance(claims.get("iat"), int | float) else 0
-        return float(expires), Login(Caller(subject, issuer.roles(claims)), min(issued, now), issuer.lists_all_roles)
+        issued = min(claims["iat"], now) if isinstance(claims.get("iat"), int | float) else 0
+        until = min(issuer.access_until(issued or now, expires), LATEST_TIME)
+        caller = Caller(subject, issuer.roles(claims), access_until=until)
+        return float(expires), Login(caller, issued, issuer.is_embedded)
 
 
 def _read_keys(issuer: Issuer) -> Any:

@@ -22,8 +22,8 @@ class Subscriptions(Connection):
     ) -> api.Webhook:
         """Subscribe to events. The answer contains the secret of the signatures.
 
-        The same call again enables and returns the same webhook. Raises Forbidden if the registry's operator doesn't
-        permit the destination.
+        The webhook ends with your access, at its `expires`. The same call again enables, renews and returns the same
+        webhook. Raises Forbidden if the registry's operator doesn't permit the destination.
 
         Args:
             url: The receiver.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-from dataclasses import dataclass
 from hashlib import sha256
 
 import sqlalchemy as sa
@@ -13,22 +12,13 @@ from polyshare.api import CreateToken, MachineToken, MachineTokens
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import tokens
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Role, check_name
+from polyshare.domain.assets import Caller, Login, Role, check_name
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound, Unauthenticated
 from polyshare.operations.access import note, organisation_of
 from polyshare.operations.webhooks.subscribers import follow_login
 
 PREFIX = "polyshare_"  # recognised by tools that search for leaked secrets
 _LONGEST = 366 * 86_400.0
-
-
-@dataclass(frozen=True, slots=True)
-class Login:
-    """A person's roles according to an issuer, at the Unix time `issued`."""
-
-    caller: Caller
-    issued: float
-    lists_all_roles: bool
 
 
 def create(ports: Ports, caller: Caller, body: CreateToken) -> MachineToken:
@@ -92,14 +82,13 @@ def follow_creator(ports: Ports, login: Login) -> None:
     Webhooks follow likewise.
     """
     caller, now = login.caller, ports.clock.now()
-    if login.lists_all_roles:
-        follow_login(ports, caller, login.issued)
+    follow_login(ports, login)
     older = sa.select(tokens).where(tokens.c.by == caller.subject, tokens.c.at < login.issued)
     with ports.catalogue.reading() as connection:
         rows = connection.execute(older).all()
     for row in rows:
         role = caller.role(row.organisation)
-        if role is None and not login.lists_all_roles:
+        if role is None and login.is_embedded:
             continue
         higher = [other.name.lower() for other in Role if role is None or other > role]
         if row.role in higher:

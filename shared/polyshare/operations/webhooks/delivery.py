@@ -22,7 +22,7 @@ from polyshare.events import Event
 from polyshare.operations.access import find
 from polyshare.operations.rule import models_of
 from polyshare.operations.webhooks import queue
-from polyshare.operations.webhooks.subscribers import WEBHOOKS, disable, subscriber
+from polyshare.operations.webhooks.subscribers import WEBHOOKS, disable, drop_queue, is_unconfirmed, subscriber
 from polyshare.transport.destinations import Destinations
 from polyshare.transport.webhook import ATTEMPT_SECONDS, Attempt, send
 
@@ -54,7 +54,7 @@ async def _deliver(ports: Ports) -> None:
 
     async def serve(webhook: str) -> None:
         while not ports.ending() and (claim := await asyncio.to_thread(_claim, ports, webhook, until)):
-            attempt = await send(destinations, claim.webhook.url, claim.webhook.secret, claim.event, ports.clock.now())
+            attempt = await _attempt(destinations, claim, ports.clock.now())
             await asyncio.to_thread(_record, ports, claim, attempt)
 
     due = await asyncio.to_thread(queue.due, ports)
@@ -62,6 +62,12 @@ async def _deliver(ports: Ports) -> None:
         if error is not None:  # `sweep` wakes the sender again
             _log.error("a webhook's events could not be sent", exc_info=error)
     ports.wake()
+
+
+async def _attempt(destinations: Destinations, claim: _Claim, now: float) -> Attempt:
+    if is_unconfirmed(claim.webhook):  # its events wait, as for a receiver that is down
+        return Attempt("nothing was sent, because its creator has not used the registry since the upgrade")
+    return await send(destinations, claim.webhook.url, claim.webhook.secret, claim.event, now)
 
 
 def _claim(ports: Ports, webhook: str, until: float) -> _Claim | None:
@@ -75,7 +81,7 @@ def _claim(ports: Ports, webhook: str, until: float) -> _Claim | None:
             if hook is None or row is None or hook.paused > now:
                 return None
             if hook.why_disabled:
-                disable(connection, webhook, hook.why_disabled)
+                drop_queue(connection, webhook)
                 return None
             if now > until:
                 queue.wake(connection, ports)

@@ -1,43 +1,77 @@
-"""The rights of a webhook: its creator's read access in one organisation, while the role or the token lasts."""
+"""The rights of a webhook: its creator's read access in one organisation, while the login or the token lasts."""
 
 from __future__ import annotations
+
+from typing import Any
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import deliveries, tokens, webhooks
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Role
+from polyshare.domain.assets import Caller, Login, Role
 from polyshare.operations.access import note
 
-_HAS_TOKEN = sa.exists().where(tokens.c.digest == webhooks.c.token, tokens.c.expires > sa.bindparam("now"))
+_NOW: sa.BindParameter[float] = sa.bindparam("now")
+_TOKEN_EXPIRES = sa.select(tokens.c.expires).where(tokens.c.digest == webhooks.c.token).scalar_subquery()
+_EXPIRES = sa.func.coalesce(_TOKEN_EXPIRES, webhooks.c.expires)
+_HAS_TOKEN = sa.exists().where(tokens.c.digest == webhooks.c.token, tokens.c.expires > _NOW)
 # Why a webhook gets no events, or NULL. Statements with it have the parameter `now`.
 _WHY_DISABLED = sa.case(
-    (webhooks.c.token.is_not(None) & ~_HAS_TOKEN, "its token was revoked or has expired"), else_=webhooks.c.disabled
+    (webhooks.c.disabled.is_not(None), webhooks.c.disabled),
+    (webhooks.c.token.is_not(None) & ~_HAS_TOKEN, "its token was revoked or has expired"),
+    (webhooks.c.expires <= _NOW, "its creator's login has expired"),
 )
 ENABLED = sa.select(webhooks).where(_WHY_DISABLED.is_(None))
-WEBHOOKS = sa.select(webhooks, _WHY_DISABLED.label("why_disabled"))
+WEBHOOKS = sa.select(webhooks, _WHY_DISABLED.label("why_disabled"), _EXPIRES.label("ends"))
 
 
 def subscriber(subject: str, organisation: str) -> Caller:
     return Caller(subject, {organisation: Role.READER})
 
 
-def follow_login(ports: Ports, caller: Caller, issued: float) -> None:
-    """Disable a person's older webhooks in the organisations that a login with all their roles doesn't name."""
-    mine = webhooks.c.subject == caller.subject, webhooks.c.at < issued, webhooks.c.disabled.is_(None)
+def is_unconfirmed(webhook: sa.Row[Any]) -> bool:
+    """Whether an earlier release stored a person's webhook, and no login has shown since how long it may last."""
+    return webhook.token is None and webhook.expires is None
+
+
+def follow_login(ports: Ports, login: Login) -> None:
+    """Renew a person's webhooks in the organisations of a login. Disable those in organisations that the person left."""
+    mine = webhooks.c.subject == login.caller.subject, webhooks.c.token.is_(None), webhooks.c.disabled.is_(None)
     with ports.catalogue.reading() as connection:
-        found = connection.execute(sa.select(webhooks.c.id, webhooks.c.organisation).where(*mine)).all()
-    for webhook, organisation in found:
-        if caller.role(organisation) is None:
-            with ports.catalogue.transaction() as connection:
-                disable(connection, webhook, f"its creator left {organisation}")
-                now, detail = ports.clock.now(), {"id": webhook}
-                note(connection, caller, "disable_webhook", None, now, organisation=organisation, detail=detail)
+        found = connection.execute(sa.select(webhooks).where(*mine)).all()
+    for webhook in found:
+        if login.caller.role(webhook.organisation) is not None:
+            _renew(ports, webhook, login)
+        elif not login.is_embedded and webhook.at < login.issued:
+            _disable_after_leaving(ports, webhook, login.caller)
 
 
 def disable(connection: sa.Connection, webhook: str, reason: str) -> None:
-    """Stop a webhook, and drop its queue."""
-    change = webhooks.update().where(webhooks.c.id == webhook)
-    connection.execute(change.values(disabled=reason))  # every transaction locks the webhook before its queue
+    """Stop a webhook, and drop its queue. Every transaction locks the webhook before its queue."""
+    connection.execute(webhooks.update().where(webhooks.c.id == webhook).values(disabled=reason))
+    drop_queue(connection, webhook)
+
+
+def drop_queue(connection: sa.Connection, webhook: str) -> None:
+    """Delete the pending events of a locked webhook, and count them."""
     count = connection.execute(deliveries.delete().where(deliveries.c.webhook == webhook)).rowcount
-    connection.execute(change.values(dropped=webhooks.c.dropped + count))
+    connection.execute(webhooks.update().where(webhooks.c.id == webhook).values(dropped=webhooks.c.dropped + count))
+
+
+def _renew(ports: Ports, webhook: sa.Row[Any], login: Login) -> None:
+    now, until = ports.clock.now(), login.caller.access_until
+    has_expired = webhook.expires is not None and webhook.expires <= now
+    if has_expired and login.is_embedded:  # the operator may have given the name to the next guest
+        return
+    ends_earlier = webhooks.c.expires.is_(None) | (webhooks.c.expires < until)
+    with ports.catalogue.transaction() as connection:
+        connection.execute(webhooks.update().where(webhooks.c.id == webhook.id, ends_earlier).values(expires=until))
+        if is_unconfirmed(webhook):
+            connection.execute(deliveries.update().where(deliveries.c.webhook == webhook.id).values(due=now))
+
+
+def _disable_after_leaving(ports: Ports, webhook: sa.Row[Any], caller: Caller) -> None:
+    now, detail = ports.clock.now(), {"id": webhook.id}
+    with ports.catalogue.transaction() as connection:
+        disable(connection, webhook.id, f"its creator left {webhook.organisation}")
+        note(connection, caller, "disable_webhook", None, now, organisation=webhook.organisation, detail=detail)

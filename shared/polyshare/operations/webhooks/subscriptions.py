@@ -29,7 +29,7 @@ _PENDING = sa.select(sa.func.count()).where(deliveries.c.webhook == webhooks.c.i
 
 
 def add(ports: Ports, caller: Caller, body: AddWebhook) -> Webhook:
-    """The webhook with its secret. A repeated request enables and returns the first one.
+    """The webhook with its secret. A repeated request enables, renews and returns the first one.
 
     Raises Forbidden for a destination that the operator doesn't permit, Conflict if there are too many webhooks.
     """
@@ -42,9 +42,11 @@ def add(ports: Ports, caller: Caller, body: AddWebhook) -> Webhook:
     with ports.catalogue.transaction() as connection:
         lock(connection, f"webhooks {organisation}")
         others = connection.execute(sa.select(webhooks).where(webhooks.c.organisation == organisation)).all()
-        webhook = next((row.id for row in others if wanted.items() <= row._asdict().items()), None)
-        enabled = {"at": now, "token": _token(connection, caller, organisation), "disabled": None}
-        if webhook is not None:
+        same = next((row for row in others if wanted.items() <= row._asdict().items()), None)
+        token, expires = _token(connection, caller, organisation), _expires(caller, same)
+        enabled = {"at": now, "token": token, "expires": expires, "disabled": None}
+        if same is not None:
+            webhook = same.id
             connection.execute(webhooks.update().where(webhooks.c.id == webhook).values(enabled))
         elif len(others) < MOST_WEBHOOKS:
             webhook, secret = ports.new_id(), "whsec_" + base64.b64encode(ports.random.bytes(32)).decode()
@@ -120,6 +122,15 @@ def _token(connection: sa.Connection, caller: Caller, organisation: str) -> byte
     return digest
 
 
+def _expires(caller: Caller, stored: sa.Row[Any] | None) -> float | None:
+    """When a person's webhook ends; None for a machine. A shorter login doesn't shorten it."""
+    if caller.is_machine:
+        return None
+    if stored is None or stored.expires is None:
+        return caller.access_until
+    return float(max(stored.expires, caller.access_until))
+
+
 def _managed(ports: Ports, caller: Caller) -> list[sa.Row[Any]]:
     query = WEBHOOKS.add_columns(_PENDING).where(webhooks.c.organisation.in_(list(caller.organisations)))
     with ports.catalogue.reading() as connection:
@@ -142,6 +153,7 @@ def _shown(row: sa.Row[Any], caller: Caller) -> Webhook:
         on=row.events,
         only=row.scope,
         disabled=row.why_disabled,
+        expires=row.ends,
         id=row.id,
         organisation=row.organisation,
         at=row.at,

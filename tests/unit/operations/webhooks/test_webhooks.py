@@ -7,12 +7,15 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue import Catalogue
-from polyshare.catalogue.tables import audit
+from polyshare.catalogue.tables import audit, webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
-from tests.support.http_world import HttpWorld
+from polyshare.web.auth import Authenticator, Issuer
+from tests.support.http_world import ISSUER, HttpWorld
 from tests.support.receiver import receiving
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, READER
+
+DAY = 86_400
 
 
 @pytest.fixture
@@ -187,6 +190,73 @@ def test_a_webhook_ends_with_its_creators_access(http, receiver, loss):
     http.world.settle()
     assert receiver.take() == []
     assert shown(http, ADMIN)["disabled"]
+
+
+@pytest.fixture
+def embedded(http):
+    """Logins come from the embedded issuer, and last an hour unless a test says otherwise."""
+    http.use(authenticator=Authenticator(Issuer(ISSUER, http.world.ports.settings.jwks_file, is_embedded=True)))
+
+
+def is_notified(http, receiver):
+    http.world.dataset()
+    http.world.settle()
+    return bool(receiver.take())
+
+
+@pytest.mark.usefixtures("embedded")
+def test_a_guests_webhook_and_its_queue_end_with_the_login(http, receiver):
+    receiver.status = 500
+    assert add(http, receiver)["expires"] == int(http.clock.now()) + 3600
+    assert is_notified(http, receiver)
+    later(http.world, 3600)
+    assert not is_notified(http, receiver)
+    assert (shown(http, ADMIN)["disabled"], shown(http, ADMIN)["dropped"]) == ("its creator's login has expired", 1)
+    assert shown(http)["disabled"], "the next guest with this name doesn't enable it"
+    add(http, receiver)
+    assert is_notified(http, receiver)
+
+
+@pytest.mark.usefixtures("embedded")
+def test_only_a_longer_login_in_its_organisation_changes_the_end(http, receiver):
+    first = add(http, receiver)["expires"]
+    elsewhere = Caller(READER.subject, {"other": Role.READER})
+    for caller, expires in ((READER, first + DAY), (READER, first), (elsewhere, first + 2 * DAY)):
+        http.call("catalogue", "GET", "/", token=http.token(caller, exp=expires))
+    assert add(http, receiver)["expires"] == first + DAY
+
+
+def test_a_member_of_an_external_issuer_keeps_a_webhook_for_a_week_after_each_login(http, receiver):
+    add(http, receiver, token=http.token(READER, exp=http.clock.now() + 300))
+    later(http.world, 6 * DAY)
+    assert is_notified(http, receiver)
+    later(http.world, DAY)
+    assert not is_notified(http, receiver)
+    http.call("catalogue", "GET", "/", caller=READER)
+    assert is_notified(http, receiver)
+
+
+def test_a_machines_webhook_ends_with_its_token(http, receiver):
+    made = http.call("govern", "POST", "/tokens", {"name": "ci", "seconds": 30 * DAY}).json
+    assert add(http, receiver, token=made["token"])["expires"] == made["expires"]
+    later(http.world, 29 * DAY)
+    assert is_notified(http, receiver)
+    later(http.world, DAY)
+    assert not is_notified(http, receiver)
+
+
+def test_events_of_a_webhook_without_an_end_wait_for_its_creator(http, receiver, database, request):
+    http.world.catalogue = Catalogue(database)
+    request.addfinalizer(http.world.catalogue.close)
+    http.use(catalogue=http.world.catalogue)
+    add(http, receiver)
+    with http.world.catalogue.transaction() as connection:  # as format 3 stored it
+        connection.execute(webhooks.update().values(expires=None))
+    assert not is_notified(http, receiver)
+    assert (shown(http, ADMIN)["expires"], shown(http, ADMIN)["pending"]) == (None, 1)
+    assert shown(http)["expires"]
+    later(http.world, 0)
+    assert len(receiver.take()) == 1
 
 
 def test_only_the_creator_and_admins_manage_a_webhook_and_secrets_stay_hidden(http, receiver):
