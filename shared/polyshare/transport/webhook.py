@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from email.utils import parsedate_to_datetime
 from functools import cache
 from typing import TYPE_CHECKING
 
@@ -31,7 +32,7 @@ class Attempt:
 
     detail: str
     status: int = 0  # 0 without an answer
-    retry_after: int = 0  # seconds
+    retry_after: float = 0  # seconds
 
     @property
     def delivered(self) -> bool:
@@ -57,8 +58,8 @@ async def send(
             *others, last = await destinations.addresses(target)
             for address in others:
                 with suppress(httpx.ConnectError, httpx.ConnectTimeout):
-                    return await _post(target, address, headers, body)
-            return await _post(target, last, headers, body)
+                    return await _post(target, address, headers, body, now)
+            return await _post(target, last, headers, body, now)
     except Forbidden as error:
         return Attempt(error.message)
     except TimeoutError:
@@ -72,7 +73,7 @@ async def send(
         return Attempt(f"can't find the host {target.host}")
 
 
-async def _post(url: httpx.URL, address: str, headers: Mapping[str, str], body: bytes) -> Attempt:
+async def _post(url: httpx.URL, address: str, headers: Mapping[str, str], body: bytes, now: float) -> Attempt:
     import httpx
 
     extensions = {"sni_hostname": url.raw_host.decode(), "timeout": {"connect": _CONNECT_SECONDS}}
@@ -81,8 +82,18 @@ async def _post(url: httpx.URL, address: str, headers: Mapping[str, str], body: 
         answer = await transport.handle_async_request(request)
         await answer.aclose()
     detail = f"the receiver answered {answer.status_code}" + ": redirects are not followed" * answer.is_redirect
-    pause = answer.headers.get("retry-after", "")
-    return Attempt(detail, answer.status_code, int(pause) if re.fullmatch("[0-9]{1,9}", pause) else 0)
+    return Attempt(detail, answer.status_code, _seconds_to_wait(answer.headers.get("retry-after", ""), now))
+
+
+def _seconds_to_wait(retry_after: str, now: float) -> float:
+    """Retry-After is a number of seconds or a date (RFC 9110, section 10.2.3). Other values are ignored."""
+    if re.fullmatch("[0-9]{1,9}", retry_after):
+        return int(retry_after)
+    try:
+        date = parsedate_to_datetime(retry_after)
+    except (ValueError, OverflowError):
+        return 0
+    return max(date.replace(tzinfo=date.tzinfo or UTC).timestamp() - now, 0)
 
 
 @cache

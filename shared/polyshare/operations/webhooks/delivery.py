@@ -27,6 +27,7 @@ from polyshare.transport.destinations import Destinations
 from polyshare.transport.webhook import ATTEMPT_SECONDS, Attempt, send
 
 RETRY_SECONDS = (5, 15, 60, 300, 1800, *(hours * 3600 for hours in (1, 3, 8, 12, 24, 24)))  # three days in all
+_JITTER = 0.2  # the largest share by which a retry is earlier
 _TURN_SECONDS = 10.0  # after which a turn starts no more attempts
 _CLAIM_SECONDS = 2 * ATTEMPT_SECONDS  # after which the attempt of a dead process is repeated
 _LONGEST_PAUSE = 3600  # seconds of a receiver's Retry-After
@@ -138,10 +139,16 @@ def _record(ports: Ports, claim: _Claim, attempt: Attempt) -> None:
         if attempt.status == HTTPStatus.GONE:
             disable(connection, webhook, attempt.detail)
         elif claim.attempts < len(RETRY_SECONDS):
-            again = now + RETRY_SECONDS[claim.attempts]
+            again = now + _with_jitter(ports, RETRY_SECONDS[claim.attempts])
             connection.execute(deliveries.update().where(sent).values(due=again, attempts=claim.attempts + 1))
         elif (claim.webhook.delivered or 0) < claim.event.time:
             disable(connection, webhook, "the receiver accepted no event for three days")
         else:
             count = connection.execute(deliveries.delete().where(sent)).rowcount
             connection.execute(change.values(dropped=webhooks.c.dropped + count))
+
+
+def _with_jitter(ports: Ports, seconds: float) -> float:
+    """Events that failed together must not all return at the same moment."""
+    share = int.from_bytes(ports.random.bytes(2)) / 2**16
+    return seconds * (1 - _JITTER * share)

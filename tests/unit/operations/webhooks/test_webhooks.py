@@ -2,12 +2,13 @@
 
 import json
 from dataclasses import replace
+from email.utils import formatdate
 
 import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue import Catalogue
-from polyshare.catalogue.tables import audit, webhooks
+from polyshare.catalogue.tables import audit, deliveries, webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
 from polyshare.web.auth import Authenticator, Issuer
@@ -122,8 +123,10 @@ def test_a_pending_event_is_dropped_with_the_access(http, receiver, action):
     assert shown(http, CAROL)["pending"] == 0
 
 
-def test_an_event_is_repeated_with_its_id_until_it_is_accepted(http, receiver):
-    world, receiver.status, receiver.headers = http.world, 429, {"retry-after": "100"}
+@pytest.mark.parametrize("as_date", [False, True])
+def test_an_event_is_repeated_with_its_id_until_it_is_accepted(http, receiver, as_date):
+    pause = formatdate(http.clock.now() + 100, usegmt=True) if as_date else "100"
+    world, receiver.status, receiver.headers = http.world, 429, {"retry-after": pause}
     add(http, receiver)
     world.dataset(name="digits")
     world.settle()
@@ -137,6 +140,18 @@ def test_an_event_is_repeated_with_its_id_until_it_is_accepted(http, receiver):
     assert first == second
     assert {headers["webhook-id"] for headers, _ in receiver.requests} == {first["id"]}
     assert shown(http)["pending"] == 0
+
+
+@pytest.mark.parametrize("pause", ["soon", "Sun, 06 Nov 1994 08:49:37 GMT", "Sun, 06 Nov 99999999999 08:49:37 GMT"])
+def test_retries_are_spread_and_ignore_a_useless_pause(http, receiver, pause):
+    receiver.status, receiver.headers = 503, {"retry-after": pause}
+    add(http, receiver)
+    for name in "abc":
+        http.world.dataset(name=name)
+    http.world.settle()
+    delays = {row.due - http.clock.now() for row in http.world.rows(sa.select(deliveries))}
+    assert len(delays) == 3
+    assert all(4 <= delay <= 5 for delay in delays)
 
 
 def test_sweep_sends_an_event_whose_trigger_was_lost(http, receiver):
