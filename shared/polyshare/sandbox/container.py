@@ -69,6 +69,14 @@ def resolve(image: str) -> str:
     return digest
 
 
+def has(image: str) -> bool:
+    """Whether an engine has an image, so that it needs no pull."""
+    try:
+        return _find(probe().engine, image) is not None
+    except Unavailable:
+        return False
+
+
 def prepare(reference: str, progress: Callable[[str], None]) -> Prepared:
     """Pull a pinned image if needed. Raises Unavailable if that fails now, or no engine works."""
     engine = probe().engine

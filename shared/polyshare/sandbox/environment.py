@@ -27,6 +27,7 @@ from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.sandbox import container, host, registry, scratch
 from polyshare.sandbox.installer import LOCK, WHEELS, install, make_readable
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
+from polyshare.transport.destinations import Destinations
 
 SHARED = "programs.txt"  # programs of other folders, one pattern per line, such as trainer/*.py or polyshare.data
 SOURCES = "sources"  # the cache's folder of locks and programs
@@ -61,9 +62,21 @@ def resolve(reference: str, registries: str | None = None) -> str:
     if registries is None:
         digest = container.resolve(rest)
     else:
-        digest = registry.resolve(rest, [entry.strip() for entry in registries.split(",") if entry.strip()])
+        digest = registry.resolve(rest, registries.split(","))
     name, slash, last = rest.rpartition("/")
     return f"oci:{name}{slash}{last.partition(':')[0]}@{digest}"
+
+
+def check_pull(reference: str, registries: str, permitted: Destinations) -> None:
+    """Raises Invalid if this machine's engine would pull a user's image from an unlisted registry in our network."""
+    image = reference.removeprefix("oci:")
+    if image == reference or not _IMAGE.fullmatch(image):
+        return
+    try:
+        registry.check_host(image, registries.split(","), permitted)
+    except Invalid:
+        if not container.has(image):  # podman names the images that it builds localhost/…
+            raise
 
 
 def digest_of(reference: str) -> bytes:

@@ -7,21 +7,23 @@ registries give them (distribution.github.io: Token Authentication).
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 import json
 import os
 import re
-import socket
 from base64 import b64encode
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import httpx
 
-from polyshare.errors import Invalid, Misconfigured, NotFound, Unavailable
+from polyshare import ports
+from polyshare.errors import Forbidden, Invalid, Misconfigured, NotFound, Unavailable
+from polyshare.transport.checked import CheckedTransport
+from polyshare.transport.destinations import Destinations, parse_url
 
 _SECONDS = 30.0  # for all requests together: a hostile registry could send a byte now and then for days
+_LOOKUP_SECONDS = 5.0
 _LONGEST_TOKEN = 64 * 1024  # bytes of the answer
 _HUB = "registry-1.docker.io"
 _HUB_NAMES = ("docker.io", "index.docker.io", _HUB)
@@ -37,23 +39,28 @@ _MANIFESTS = ", ".join(
 )
 
 
-def resolve(image: str, registries: Iterable[str] = (), *, seconds: float = _SECONDS) -> str:
+def resolve(
+    image: str, registries: Iterable[str] = (), *, permitted: Destinations | None = None, seconds: float = _SECONDS
+) -> str:
     """The digest of `host/name:tag`, as sha256:… .
 
-    `registries` lists the allowed registries on private addresses, with http:// for plain HTTP: an image's name must
-    not make us send requests to anything else in our network. Raises Invalid for other private addresses, NotFound for
-    an image that is missing or not readable, Unavailable if the registry does not answer.
+    `registries` lists the operator's registries, with http:// for plain HTTP. They and their token servers can have any
+    address. Other registries and their token servers need HTTPS and a `permitted` address, by default a public one:
+    an image's name must not make us send requests to anything else in our network. Redirects are not followed.
+
+    Raises Invalid for other addresses, NotFound for an image that is missing or not readable, Unavailable if the
+    registry does not answer.
     """
     host, name, tag = _split(image)
-    named = {entry.rpartition("://")[2]: entry for entry in registries}
-    base = named.get(host, host)
-    base = base if "://" in base else f"https://{base}"
-    if host not in named:
-        _check_public(base)
+    base = _listed(host, registries)
+    if base is None:
+        base, transport = f"https://{host}", _Unlisted(permitted or Destinations("public", ports.resolve))
+    else:
+        transport = None
     url, basic = f"{base}/v2/{name}/manifests/{tag}", _credentials(host)
     try:
-        answer = asyncio.run(asyncio.wait_for(_head(url, basic, trusted=host in named), seconds))
-    except (httpx.HTTPError, TimeoutError) as error:
+        answer = asyncio.run(asyncio.wait_for(_head(url, basic, transport), seconds))
+    except (httpx.HTTPError, httpx.InvalidURL, UnicodeError, OSError) as error:
         problem = str(error) or type(error).__name__
         raise Unavailable(f"registry {host} does not answer for image {image}: {problem}") from error
     digest = str(answer.headers.get("Docker-Content-Digest", ""))
@@ -64,6 +71,53 @@ def resolve(image: str, registries: Iterable[str] = (), *, seconds: float = _SEC
         advice = "push it, or name it by digest" + ("" if basic else f"; an operator can add credentials for {host}")
         raise NotFound(f"image {image} does not exist or {closed}: {advice}")
     raise Unavailable(f"registry {host} answered {answer.status_code} for image {image}, without its digest")
+
+
+def check_host(image: str, registries: Iterable[str], permitted: Destinations) -> None:
+    """Raises Invalid if a container engine must not pull an image, because its registry is inside our network.
+
+    The engine chooses among the addresses, so all must be permitted. It may have a proxy for names unknown here.
+    """
+    host = _split(image)[0]
+    if host == _HUB or _listed(host, registries):
+        return
+    with suppress(OSError):
+        addresses = asyncio.run(asyncio.wait_for(permitted.look_up(_https(f"https://{host}")), _LOOKUP_SECONDS))
+        if not all(map(permitted.permits, addresses)):
+            raise _not_public(host)
+
+
+class _Unlisted(CheckedTransport):
+    """For a registry that the operator has not listed, and for its token server. Requests raise Invalid."""
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        url = _https(str(request.url))
+        try:
+            return await super().handle_async_request(request)
+        except Forbidden as error:
+            raise _not_public(url.netloc.decode()) from error
+
+
+def _https(text: str) -> httpx.URL:
+    """Raises Invalid for anything but a valid HTTPS URL."""
+    with suppress(Invalid):
+        url = parse_url(text)
+        if url.scheme == "https":
+            return url
+    raise _not_public(repr(text[:200]))
+
+
+def _not_public(place: str) -> Invalid:
+    return Invalid(f"{place} is not a public registry: an operator can allow it with POLYSHARE_REGISTRIES")
+
+
+def _listed(host: str, registries: Iterable[str]) -> str | None:
+    """The base URL of a registry, if the operator lists it."""
+    for entry in registries:
+        scheme, _, named = entry.strip().rpartition("://")
+        if named == host:
+            return f"{scheme or 'https'}://{host}"
+    return None
 
 
 def _split(image: str) -> tuple[str, str, str]:
@@ -93,25 +147,23 @@ def _credentials(host: str) -> str | None:
     return None
 
 
-async def _head(url: str, basic: str | None, *, trusted: bool) -> httpx.Response:
+async def _head(url: str, basic: str | None, transport: CheckedTransport | None) -> httpx.Response:
     """The answer to a HEAD request, authenticated if the registry needs that."""
-    async with httpx.AsyncClient(timeout=None, follow_redirects=False) as client:  # noqa: S113 - the caller has a limit
+    async with httpx.AsyncClient(transport=transport, timeout=None) as client:  # noqa: S113 - the caller has a limit
         answer = await client.head(url, headers={"Accept": _MANIFESTS})
         if answer.status_code == 401:
             challenge = answer.headers.get("WWW-Authenticate", "")
-            if authorization := await _authorization(client, challenge, basic, trusted=trusted):
+            if authorization := await _authorization(client, challenge, basic):
                 answer = await client.head(url, headers={"Accept": _MANIFESTS, "Authorization": authorization})
         return answer
 
 
-async def _authorization(client: httpx.AsyncClient, challenge: str, basic: str | None, *, trusted: bool) -> str | None:
+async def _authorization(client: httpx.AsyncClient, challenge: str, basic: str | None) -> str | None:
     """The credentials themselves, or a token from the registry's token server; None if neither can be had."""
     scheme, _, rest = challenge.partition(" ")
     fields = dict(re.findall(r'\b(\w+)="([^"]*)"', rest))  # without \b, it takes quadratic time
     if scheme.lower() != "bearer" or "realm" not in fields:
         return basic
-    if not trusted:
-        _check_public(fields["realm"])
     params = {key: fields[key] for key in ("service", "scope") if key in fields}
     headers = {"Accept-Encoding": "identity", **({"Authorization": basic} if basic else {})}
     data = b""
@@ -126,16 +178,3 @@ async def _authorization(client: httpx.AsyncClient, challenge: str, basic: str |
     except (ValueError, AttributeError, RecursionError):
         return None
     return f"Bearer {token}" if answer.is_success and isinstance(token, str) and token.isascii() else None
-
-
-def _check_public(url: str) -> None:
-    """Raises Invalid unless a URL is HTTPS to public addresses, Unavailable if its name can't be resolved."""
-    try:
-        parts = urlsplit(url)
-        host = parts.hostname or ""
-        found = socket.getaddrinfo(host, parts.port or 443, type=socket.SOCK_STREAM)
-    except (OSError, ValueError) as error:
-        raise Unavailable(f"registry {url[:200]!r} can't be found: {error}") from error
-    addresses = [ipaddress.ip_address(item[4][0]) for item in found]
-    if parts.scheme != "https" or not all(address.is_global for address in addresses):
-        raise Invalid(f"{host} is not a public registry: an operator can allow it with POLYSHARE_REGISTRIES")

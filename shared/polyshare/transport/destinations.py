@@ -1,4 +1,4 @@
-"""The destinations that webhooks can reach. Users choose the URLs, so the operator's network is closed by default."""
+"""Checks the addresses of users' webhooks and image registries. The operator's network is closed by default."""
 
 from __future__ import annotations
 
@@ -46,8 +46,8 @@ class Destinations:
         host = url.copy_with(port=None).netloc.decode()
         place = f"{host}:{url.port or (443 if url.scheme == 'https' else 80)}"
         if self._hosts & {host, place}:
-            return await self._look_up(url)
-        if (self._public or self._ranges) and (found := list(filter(self.permits, await self._look_up(url)))):
+            return await self.look_up(url)
+        if (self._public or self._ranges) and (found := list(filter(self.permits, await self.look_up(url)))):
             return found
         if not self._public:
             raise Forbidden(f"this registry sends no webhooks to {place}: its operator can add that to {_SETTING}")
@@ -62,7 +62,8 @@ class Destinations:
         is_public = found.is_global and is_unicast and not any(found in one for one in _INTERNAL)
         return (self._public and is_public) or any(found in one for one in self._ranges)
 
-    async def _look_up(self, url: httpx.URL) -> list[str]:
+    async def look_up(self, url: httpx.URL) -> list[str]:
+        """All addresses of a URL's host, unchecked. Raises OSError."""
         thread = ThreadPoolExecutor(1, "resolver")  # in a shared pool, one slow name server would delay all lookups
         found = asyncio.wrap_future(thread.submit(self._resolve, url.raw_host.decode()))
         thread.shutdown(wait=False)
@@ -70,7 +71,7 @@ class Destinations:
 
 
 def parse_url(text: str) -> httpx.URL:
-    """A receiver's URL. Raises Invalid, without quoting it: it can contain a secret."""
+    """A URL that `Destinations` can check. Raises Invalid, without quoting it: it can contain a secret."""
     import httpx
 
     try:

@@ -6,7 +6,6 @@ import asyncio
 import re
 import ssl
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
@@ -23,7 +22,6 @@ if TYPE_CHECKING:
     import httpx
 
 ATTEMPT_SECONDS = 15.0  # from the lookup to the last header of the answer
-_CONNECT_SECONDS = 5.0  # for each address
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,11 +53,7 @@ async def send(
     }
     try:
         async with asyncio.timeout(seconds):
-            *others, last = await destinations.addresses(target)
-            for address in others:
-                with suppress(httpx.ConnectError, httpx.ConnectTimeout):
-                    return await _post(target, address, headers, body, now)
-            return await _post(target, last, headers, body, now)
+            return await _post(destinations, target, headers, body, now)
     except Forbidden as error:
         return Attempt(error.message)
     except TimeoutError:
@@ -73,12 +67,15 @@ async def send(
         return Attempt(f"can't find the host {target.host}")
 
 
-async def _post(url: httpx.URL, address: str, headers: Mapping[str, str], body: bytes, now: float) -> Attempt:
+async def _post(
+    destinations: Destinations, url: httpx.URL, headers: Mapping[str, str], body: bytes, now: float
+) -> Attempt:
     import httpx
 
-    extensions = {"sni_hostname": url.raw_host.decode(), "timeout": {"connect": _CONNECT_SECONDS}}
-    request = httpx.Request("POST", url.copy_with(host=address), headers=headers, content=body, extensions=extensions)
-    async with httpx.AsyncHTTPTransport(url.scheme == "https" and _tls()) as transport:  # a client would log the URL
+    from polyshare.transport.checked import CheckedTransport
+
+    request = httpx.Request("POST", url, headers=headers, content=body)
+    async with CheckedTransport(destinations, url.scheme == "https" and _tls()) as transport:  # a client logs the URL
         answer = await transport.handle_async_request(request)
         await answer.aclose()
     detail = f"the receiver answered {answer.status_code}" + ": redirects are not followed" * answer.is_redirect

@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from polyshare.errors import Invalid, Misconfigured, NotFound, Unavailable
+from polyshare.errors import Misconfigured, NotFound, Unavailable
 from polyshare.sandbox import environment, registry
 
 DIGEST = "sha256:" + "ab" * 32
@@ -113,12 +113,6 @@ def test_missing_tags_and_broken_registries_raise_different_errors(host: str) ->
         registry.resolve(f"{host}/open/trainer:broken", [f"http://{host}"])
 
 
-@pytest.mark.parametrize("image", ["127.0.0.1:1/x:1", "localhost/x:1", "10.0.0.1/x", "169.254.169.254/x:1"])
-def test_internal_registries_must_be_configured(image: str) -> None:
-    with pytest.raises(Invalid, match="POLYSHARE_REGISTRIES"):
-        registry.resolve(image, ["http://127.0.0.1:2"])
-
-
 def test_image_names_get_the_usual_defaults() -> None:
     assert registry._split("python") == ("registry-1.docker.io", "library/python", "latest")
     for hub in ("docker.io", "index.docker.io", "registry-1.docker.io"):
@@ -126,8 +120,3 @@ def test_image_names_get_the_usual_defaults() -> None:
     assert registry._split("org/x:2") == ("registry-1.docker.io", "org/x", "2")
     assert registry._split("quay.io/org/x") == ("quay.io", "org/x", "latest")
     assert registry._split("localhost:5000/x:2") == ("localhost:5000", "x", "2")
-
-
-def test_unreadable_address_of_a_token_server_is_reported() -> None:
-    with pytest.raises(Unavailable, match="can't be found"):
-        registry._check_public("https://[x")

@@ -23,6 +23,7 @@ from polyshare.operations.access import find, has_address, organisation_of
 from polyshare.operations.compat import mlaas_api as mlaas
 from polyshare.operations.reading import fetch_asset as fetch
 from polyshare.operations.reading.prove import contract
+from polyshare.operations.registration.environments import pin_current
 from polyshare.operations.registration.files import register_imported
 from polyshare.operations.registration.models import register_model
 from polyshare.operations.registration.register import confirm, uploading
@@ -69,9 +70,7 @@ def reserve_model(ports: Ports, caller: Caller, body: mlaas.ReserveModel) -> mla
 
 def _image(ports: Ports, text: str) -> str:
     """The pinned environment of an image's name."""
-    from polyshare.sandbox.environment import resolve
-
-    return resolve(text if text.startswith(("uv:", "oci:")) else f"oci:{text}", ports.settings.image_registries)
+    return pin_current(ports, text if text.startswith(("uv:", "oci:")) else f"oci:{text}")
 
 
 def reserve_unverified(ports: Ports, caller: Caller, body: mlaas.ReserveUnverified) -> mlaas.ModelReserved:

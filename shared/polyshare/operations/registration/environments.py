@@ -11,6 +11,7 @@ from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.errors import Invalid, NotFound
+from polyshare.transport.destinations import Destinations
 
 
 def pin(ports: Ports, caller: Caller, image: str) -> str:
@@ -18,10 +19,8 @@ def pin(ports: Ports, caller: Caller, image: str) -> str:
 
     Environments of earlier releases remain valid if an asset or a reservation of the caller's organisations uses them.
     """
-    from polyshare.sandbox.environment import resolve
-
     try:
-        return resolve(image, ports.settings.image_registries)
+        return pin_current(ports, image)
     except NotFound:
         known = assets.c.request["environment"], assets.c.request["details"]["image"]  # of a job, of a reservation
         used = sa.select(assets.c.id).where(
@@ -31,6 +30,15 @@ def pin(ports: Ports, caller: Caller, image: str) -> str:
             if "@sha256:" not in image or connection.execute(used.limit(1)).first() is None:
                 raise
         return image
+
+
+def pin_current(ports: Ports, image: str) -> str:
+    """As `pin`, without the environments of earlier releases. Raises Invalid for a registry that is not permitted."""
+    from polyshare.sandbox.environment import check_pull, resolve
+
+    if ports.settings.image_registries is None:
+        check_pull(image, ports.settings.registries, Destinations("public", ports.resolve))
+    return resolve(image, ports.settings.image_registries)
 
 
 def describe(image: str) -> Environment:

@@ -35,7 +35,7 @@ def is_unconfirmed(webhook: sa.Row[Any]) -> bool:
 
 
 def follow_login(ports: Ports, login: Login) -> None:
-    """Renew a person's webhooks in the organisations of a login. Disable those in organisations that the person left."""
+    """Renew a person's webhooks in the organisations of a login. Disable those where the person is no member."""
     mine = webhooks.c.subject == login.caller.subject, webhooks.c.token.is_(None), webhooks.c.disabled.is_(None)
     with ports.catalogue.reading() as connection:
         found = connection.execute(sa.select(webhooks).where(*mine)).all()
