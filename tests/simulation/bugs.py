@@ -191,7 +191,7 @@ def inbox_drop_recorded_in_another_transaction(cluster: Cluster) -> AbstractCont
 
     def wrong(ports: Ports, marker: Any, objects: Any) -> int:
         with ports.catalogue.transaction() as connection:
-            if inbox._known(connection, marker, objects):
+            if inbox.known_drop(connection, marker, objects):
                 return 0
             connection.execute(inbox_drops.insert().values(asset="", **objects.identity(marker)))
         with ports.catalogue.transaction() as connection:

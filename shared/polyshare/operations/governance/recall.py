@@ -28,7 +28,7 @@ from polyshare.operations.jobs.results import fail
 from polyshare.operations.rule import governable, models, models_of, translates
 from polyshare.operations.webhooks.queue import announce
 
-_REGISTRY = Caller("polyshare")
+REGISTRY = Caller("polyshare")
 
 # Translations that a crash or their job kept from being erased with their model.
 LEFT_BEHIND = sa.select(assets.c.id).where(
@@ -119,7 +119,7 @@ def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed
     return impact(ports, caller, asset.id)
 
 
-def erase_translation(ports: Ports, translation: str, caller: Caller = _REGISTRY) -> None:
+def erase_translation(ports: Ports, translation: str, caller: Caller = REGISTRY) -> None:
     """End the job of an erased model's translation, and erase it. If that is too early, `sweep` repeats it."""
     with ports.catalogue.transaction() as connection:
         job = find_job(connection, sa.select(jobs).where(jobs.c.asset == translation))

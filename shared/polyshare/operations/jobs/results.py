@@ -31,6 +31,7 @@ from polyshare.operations.documents import files_document
 from polyshare.operations.jobs.requests import authenticate, inputs_of, upload_of, uploads_of
 from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.inbox_history import is_replaced
+from polyshare.operations.registration.inbox_withdrawals import follow_withdrawals
 from polyshare.operations.registration.register import acknowledge, freeze, write_files
 from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents
@@ -194,6 +195,7 @@ def _accept_ingest(ports: Ports, row: Job, asset: Asset, body: CompleteJob, dige
         _was_accepted(connection, row, body, digest)  # only for the errors it raises
         if is_replaced(connection, asset.id):
             raise _Replaced
+        follow_withdrawals(connection, asset, ports.clock.now())
         connection.execute(jobs.update().where(jobs.c.id == row.id).values(completion=digest))
 
     stored = _collected(ports, row, asset, body.files)

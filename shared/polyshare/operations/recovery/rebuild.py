@@ -25,10 +25,11 @@ from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.ledger.record import COMPLETED, FAILED, result_digest
 from polyshare.operations import journal
+from polyshare.operations.access import note
 from polyshare.operations.documents import PERMANENT
 from polyshare.operations.governance import aliases, attestations
 from polyshare.operations.governance.following import restore_visibilities
-from polyshare.operations.governance.recall import forget, queue_revocation
+from polyshare.operations.governance.recall import REGISTRY, forget, queue_revocation
 from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.registration.declare import DERIVED
 from polyshare.operations.registration.register import queue_registration
@@ -220,6 +221,8 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
         case "visibility":
             access = change.get("access", Access.OWN) if row.kind == Kind.TRANSLATION else None
             connection.execute(mine.values(visibility=change["visibility"], access=access))
+            detail = {"visibility": change["visibility"]}
+            note(connection, REGISTRY, "visibility", row, change["at"], detail=detail)  # the inbox looks for it
         case "alias":
             aliases.restore(connection, row, change)
         case "attest":

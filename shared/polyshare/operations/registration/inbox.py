@@ -34,7 +34,7 @@ from polyshare.domain.listing import write
 from polyshare.domain.manifest import LIST, Together, check_path
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, TooLarge, Unavailable
 from polyshare.operations.registration.declare import check_metadata
-from polyshare.operations.registration.inbox_history import later_drops
+from polyshare.operations.registration.inbox_known import drops_of, known_drop, note_repetition, same_drop
 from polyshare.operations.registration.inbox_sources import (
     MARKER,
     SINCE,
@@ -46,6 +46,7 @@ from polyshare.operations.registration.inbox_sources import (
     sources,
 )
 from polyshare.operations.registration.inbox_status import LARGEST_DOCUMENT, OUTCOMES, TEMPORARY, outcome, show, tidy
+from polyshare.operations.registration.inbox_withdrawals import Limit, check_not_withdrawn, limit_of, restrict
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
 from polyshare.operations.uploads.blobs import prefix as blobs_of
@@ -57,12 +58,6 @@ _PAUSE = "inbox listing"  # a row of `leases`: the whole inbox is listed again w
 _LARGE_INBOX = 1000  # objects
 _LISTED_PER_SECOND, _LONGEST_PAUSE = 250, 3600.0  # on average; seconds
 _log = logging.getLogger("polyshare")
-_ERASED = (
-    sa.select(assets.c.id)
-    .join(inbox_drops, inbox_drops.c.asset == assets.c.id)
-    .where(inbox_drops.c.prefix == sa.bindparam("prefix"), inbox_drops.c.listing == sa.bindparam("listing"))
-    .where(assets.c.erased.is_not(None), assets.c.record.is_not(None))
-)
 
 
 class Drop(Request):
@@ -179,28 +174,27 @@ def _look_at(ports: Ports, marker: Listed | None, objects: Objects, since: float
     changed = f"files were uploaded after {file}: upload {file} again when done"
     newest = -math.inf if objects.newest is None else objects.newest.modified
     with ports.catalogue.reading() as connection:
-        known = _known(connection, marker, objects)
+        known = known_drop(connection, marker, objects)
+        is_return = known is None and same_drop(connection, marker, objects) is not None
     if newest > marker.modified and (known is None or known.state != State.FAILED):  # a failure stays visible
         return wait(changed)
     if known is None:
-        if marker.modified < since and _is_new_kind(marker, objects):
+        if marker.modified < since and (is_return or _is_new_kind(marker, objects)):
             return wait(f"{file} was here before this registry was installed, upgraded or restored: upload it again")
         return _begin(ports, marker, objects)
     if known.erased is not None or not (known.asset or known.problem):
         return 0
     differs = known.listing != objects.identity(marker)["listing"] and known.state in (None, State.REGISTERED)
-    if differs and since <= newest == marker.modified and not _is_reserved(objects):  # stores count whole seconds
+    if differs and since <= newest == marker.modified and not objects.is_reserved:  # stores count whole seconds
         return wait(changed)
+    if known.state == State.REGISTERED and not objects.is_reserved:
+        note_repetition(ports, marker, objects, known)
     show(ports, objects, outcome(known), marker)
     return 0
 
 
 def _is_new_kind(marker: Listed, objects: Objects) -> bool:
-    return objects.is_single or (marker.key == objects.folder + SUCCESS and not _is_reserved(objects))
-
-
-def _is_reserved(objects: Objects) -> bool:
-    return not objects.is_single and looks_like_an_id(objects.folder.split("/")[1])
+    return objects.is_single or (marker.key == objects.folder + SUCCESS and not objects.is_reserved)
 
 
 def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
@@ -231,9 +225,7 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
         if reserved is None:
             with ports.catalogue.reading() as connection:
                 _admit(connection, objects, organisation, name, drop, now)
-                if connection.scalar(_ERASED, objects.identity(marker)):
-                    advice = f"upload them to a folder with a new {MARKER}"
-                    raise Invalid(f"these files were erased: delete them, or {advice} to register them again")
+                check_not_withdrawn(connection, marker, objects)
         _check_announced(announced, objects)
     except (Misconfigured, NotFound, Unavailable):  # the marker can't be read now: this says nothing about the dataset
         raise
@@ -241,7 +233,7 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
         show(ports, objects, {"state": "refused", "reason": error.message}, marker)  # if it fails, all is repeated
         with ports.catalogue.transaction() as connection:
             lock(connection, f"drop {source}")
-            if _known(connection, marker, objects):
+            if known_drop(connection, marker, objects):
                 return 0
             connection.execute(inbox_drops.insert().values(asset="", problem=error.message, **objects.identity(marker)))
             if reserved is not None and isinstance(error, Mismatch):
@@ -251,12 +243,12 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
     inbox = _save(ports, f"{blobs_of(organisation, job)}{LIST}", objects, announced.get("hash", ""))
     with ports.catalogue.transaction() as connection:
         lock(connection, f"drop {source}")
-        known = _known(connection, marker, objects)
+        known = known_drop(connection, marker, objects)
         if not known:
-            visibility = drop.visibility or Visibility.ORGANISATION
+            limit = None
             if reserved is None:
                 lock(connection, f"name {organisation}/{name}")
-                visibility = _admit(connection, objects, organisation, name, drop, now)
+                limit = _admit(connection, objects, organisation, name, drop, now)
             asset = ports.new_id() if reserved is None else redeem(connection, reserved.id)
             connection.execute(
                 assets.insert().values(
@@ -265,7 +257,7 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
                     organisation=organisation,
                     owner=f"inbox:{organisation}" if reserved is None else reserved.owner,
                     name=name if reserved is None else None,
-                    visibility=visibility,
+                    visibility=drop.visibility or Visibility.ORGANISATION,
                     state=State.UPLOADING,
                     created=now,
                     fields={**drop.metadata, **({} if reserved is None else reserved.fields)},
@@ -273,6 +265,8 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
             )
             add_job(connection, job, asset, Action.INGEST, now, inbox=msgspec.to_builtins(inbox))
             connection.execute(stages.insert().values(asset=asset, stage=State.UPLOADING, at=now, detail=source))
+            if limit is not None:
+                restrict(connection, asset, limit, now)
             connection.execute(inbox_drops.insert().values(asset=asset, **objects.identity(marker)))
             outbox.append(connection, events.JOB_READY, subject=asset, ports=ports)
     if known:  # to another process, since the first look
@@ -284,10 +278,16 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
 
 def _admit(
     connection: sa.Connection, objects: Objects, organisation: str, name: str, drop: Drop, now: float
-) -> Visibility:
-    """The visibility of a drop. Its key is shared, so it has no user who could read a private dataset."""
+) -> Limit | None:
+    """The limit of a drop's visibility. Raises Invalid if it would be private: its key is shared, so it has no user."""
     caller = Caller(f"inbox:{organisation}", {organisation: Role.PUBLISHER})
     visibility = admit_version(connection, caller, organisation, name, Kind.DATASET, drop.visibility, now)
+    limit = limit_of(connection, organisation, name, visibility, objects)
+    if limit is not None and limit.visibility == Visibility.PRIVATE:
+        raise Invalid(
+            f"{limit.reason}, and datasets from the inbox can't be private:"
+            " change that with polyshare visibility, or use another name"
+        )
     if visibility == Visibility.PRIVATE:
         raise Invalid(
             f"the last version of {organisation}/{name} is private, and datasets from the inbox can't be:"
@@ -301,7 +301,7 @@ def _admit(
                 f"the dataset {organisation}/{name} comes from {other.prefix}: rename this file,"
                 f" or add a version through the folder {organisation}/{name}/"
             )
-    return visibility
+    return limit
 
 
 def _save(ports: Ports, key: str, objects: Objects, digest: str) -> JobInbox:
@@ -311,21 +311,6 @@ def _save(ports: Ports, key: str, objects: Objects, digest: str) -> JobInbox:
     data = target.getvalue()
     ports.store().put(Bucket.BLOBS, key, data)
     return JobInbox(objects.folder, objects.count, objects.size, key, len(data), str(digest_bytes(data)))
-
-
-def _known(connection: sa.Connection, marker: Listed, objects: Objects) -> sa.Row[Any] | None:
-    """The outcome of this drop if it was handled. The same files make a new drop only after a failure."""
-    drop = objects.identity(marker)
-    succeeded = (assets.c.state != State.FAILED) & (assets.c.erased.is_(None) | (assets.c.erased >= marker.modified))
-    same = sa.or_(inbox_drops.c.etag == drop["etag"], (inbox_drops.c.listing == drop["listing"]) & succeeded)
-    if _is_reserved(objects):  # it has only one drop
-        same = sa.or_(same, inbox_drops.c.asset != "")
-    found = connection.execute(OUTCOMES.where(inbox_drops.c.prefix == objects.source, same)).all()
-    row = max(found, key=lambda one: (one.etag == drop["etag"], one.version or math.inf), default=None)
-    if row is not None and row.etag != drop["etag"] and row.erased is None and _is_new_kind(marker, objects):
-        is_going_back = connection.scalar(later_drops(row.asset).where(assets.c.state != State.FAILED))
-        return None if is_going_back else row
-    return row
 
 
 def _read(ports: Ports, marker: Listed) -> Drop:
@@ -365,11 +350,11 @@ def _implied_marker(ports: Ports, objects: Objects) -> Listed | str | None:
     None if a reserved dataset has its outcome.
     """
     organisation, name = objects.folder.split("/")[:2]
-    if not _is_reserved(objects):
+    if not objects.is_reserved:
         return f"upload {MARKER} or {SUCCESS} to {objects.folder} when all files are there; not to a subfolder"
     with ports.catalogue.reading() as connection:
         reserved = reserved_dataset(connection, organisation, name)
-        if reserved is None and connection.execute(OUTCOMES.where(inbox_drops.c.prefix == objects.source)).first():
+        if reserved is None and connection.execute(drops_of(objects)).first():
             return None
     if reserved is None:
         return f"{name} is not a reserved dataset of {organisation}: use a reserved id or another name"

@@ -46,6 +46,11 @@ class Objects:
     def is_single(self) -> bool:
         return self.source != self.folder
 
+    @property
+    def is_reserved(self) -> bool:
+        """Whether it is a folder with the id of a reserved dataset as its name."""
+        return not self.is_single and looks_like_an_id(self.folder.split("/")[1])
+
     def add(self, item: Listed) -> None:
         line = msgspec.json.encode(Dropped(item.key.removeprefix(self.folder), item.size, item.etag)) + b"\n"
         self._lines.write(line)
@@ -61,8 +66,16 @@ class Objects:
 
     def identity(self, marker: Listed) -> dict[str, str]:
         """The columns that identify a drop: its source, this version of its marker, and a digest of its listing."""
-        listing = sha256(f"{marker.key} {marker.etag} {self._listing.hexdigest()}".encode()).hexdigest()
+        listing = self._digest(marker.key, marker.etag)
         return {"prefix": self.source, "etag": f"{marker.etag}@{marker.modified}", "listing": listing}
+
+    def are_files_of(self, etag: str, listing: str) -> bool:
+        """Whether the drop with these columns of `identity` had the same files, whatever its marker was."""
+        markers = [self.source] if self.is_single else [self.folder + MARKER, self.folder + SUCCESS]
+        return any(self._digest(key, etag.rpartition("@")[0]) == listing for key in markers)
+
+    def _digest(self, marker_key: str, marker_etag: str) -> str:
+        return sha256(f"{marker_key} {marker_etag} {self._listing.hexdigest()}".encode()).hexdigest()
 
 
 def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[Listed | None, Objects]]:

@@ -7,17 +7,21 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import assets, inbox_drops
+from polyshare.catalogue.tables import assets, inbox_drops, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.errors import NotFound, TooLarge
 from polyshare.operations.registration.inbox_history import is_replaced
 from polyshare.operations.registration.inbox_sources import Objects, status_key
+from polyshare.operations.registration.inbox_withdrawals import RESTRICTED
 from polyshare.ports import Listed
 
 LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
+_NOTICE = sa.select(stages.c.detail).where(stages.c.asset == assets.c.id, stages.c.stage == RESTRICTED)
 OUTCOMES = sa.select(
-    inbox_drops, assets.c.state, assets.c.reason, assets.c.version, assets.c.address, assets.c.erased
+    inbox_drops,
+    *assets.c["state", "reason", "version", "address", "erased", "revoked"],
+    _NOTICE.scalar_subquery().label("notice"),
 ).outerjoin(assets, assets.c.id == inbox_drops.c.asset)
 TEMPORARY = {"state": "ignored", "reason": "this is the name of a hidden or temporary file: rename it to register it"}
 
@@ -39,7 +43,12 @@ def outcome(row: sa.Row[Any]) -> dict[str, Any]:
         return {"state": "refused", "reason": row.problem}
     if row.state not in (State.REGISTERED, State.FAILED):
         return {"id": row.asset, "state": "ingesting"}
-    return {"id": row.asset, "state": row.state, "version": row.version, "address": row.address, "reason": row.reason}
+    status = {"id": row.asset, "state": row.state, "version": row.version, "address": row.address, "reason": row.reason}
+    if row.notice is not None:
+        status["notice"] = row.notice
+    if row.revoked is not None:
+        status["revoked"] = True
+    return status
 
 
 def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: Listed | None = None) -> None:

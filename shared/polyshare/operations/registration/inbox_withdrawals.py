@@ -1,0 +1,103 @@
+"""The inbox doesn't undo what a person withdrew. Its writers are often nightly jobs, which repeat old requests."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import assets, audit, inbox_drops, stages
+from polyshare.domain.assets import Visibility
+from polyshare.errors import Invalid
+from polyshare.operations.registration.inbox_sources import MARKER, Objects
+from polyshare.ports import Listed
+
+RESTRICTED = "restricted"  # a stage; its detail says why a version has fewer readers than its drop asked for
+_WAS_SET = sa.exists().where(audit.c.asset == assets.c.id, audit.c.action == "visibility")
+
+
+@dataclass(frozen=True, slots=True)
+class Limit:
+    """The widest visibility of a new version, and the reason."""
+
+    visibility: Visibility
+    reason: str
+
+
+def check_not_withdrawn(connection: sa.Connection, marker: Listed, objects: Objects) -> None:
+    """Raises Invalid for the files of an erased or revoked version, unless they come with another dataset.json."""
+    listing = objects.identity(marker)["listing"]
+    for drop in _with_same_files(connection, objects):
+        if drop.erased is None and drop.revoked is None:  # they were registered again since
+            return
+        if marker == objects.document and drop.listing != listing:
+            continue
+        fate = "revoked" if drop.erased is None else "erased"
+        advice = f"upload them to a folder with a new {MARKER}"
+        raise Invalid(f"these files were {fate}: delete them, or {advice} to register them again")
+
+
+def limit_of(
+    connection: sa.Connection, organisation: str, name: str, wanted: Visibility, objects: Objects
+) -> Limit | None:
+    """The limit that earlier versions set for a drop; None if it can have the wanted visibility.
+
+    Versions with the same files count on their own too, so that a return to withdrawn files is limited.
+    """
+    versions = _versions(connection, organisation, name)
+    limit = _limit_among(versions, wanted)
+    same = {drop.asset for drop in _with_same_files(connection, objects)}
+    with_same_files = [version for version in versions if version.id in same]
+    return _limit_among(with_same_files, limit.visibility if limit else wanted) or limit
+
+
+def restrict(connection: sa.Connection, asset: str, limit: Limit, now: float) -> None:
+    """Apply a limit to a version that is not registered yet, and note the reason for its status."""
+    connection.execute(assets.update().where(assets.c.id == asset).values(visibility=limit.visibility))
+    notice = f"its visibility is {limit.visibility}, because {limit.reason}: change it with polyshare visibility"
+    connection.execute(stages.delete().where(stages.c.asset == asset, stages.c.stage == RESTRICTED))
+    connection.execute(stages.insert().values(asset=asset, stage=RESTRICTED, at=now, detail=notice))
+
+
+def follow_withdrawals(connection: sa.Connection, asset: Asset, now: float) -> None:
+    """Restrict a version whose ingest ends, if an earlier one was withdrawn while it ran."""
+    if asset.name is None:
+        return
+    earlier = [version for version in _versions(connection, asset.organisation, asset.name) if version.id != asset.id]
+    if limit := _limit_among(earlier, asset.visibility):
+        restrict(connection, asset.id, limit, now)
+
+
+def _versions(connection: sa.Connection, organisation: str, name: str) -> Sequence[sa.Row[Any]]:
+    """The newest first."""
+    named = assets.c.organisation == organisation, assets.c.name == name, assets.c.version.is_not(None)
+    columns = assets.c["id", "name", "version", "visibility", "erased"]
+    query: sa.Select[Any] = sa.select(*columns, _WAS_SET.label("was_set")).where(*named)
+    return connection.execute(query.order_by(assets.c.version.desc())).all()
+
+
+def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit | None:
+    """`versions` begin with the newest. A withdrawal holds until a later version has the wanted visibility."""
+    limit = None
+    for version in versions:
+        visibility, label = Visibility(version.visibility), f"{version.name}@{version.version}"
+        if version.erased is not None:
+            if wanted == Visibility.PUBLIC:
+                wanted = Visibility.ORGANISATION
+                limit = Limit(wanted, f"{label} was erased")
+        elif not wanted.exceeds(visibility):
+            break
+        elif version.was_set:
+            return Limit(visibility, f"{label} was set to {visibility}")
+    return limit
+
+
+def _with_same_files(connection: sa.Connection, objects: Objects) -> list[sa.Row[Any]]:
+    """The registered drops of a source that had its present files, with any marker; the newest first."""
+    query = sa.select(inbox_drops, assets.c.erased, assets.c.revoked).join(assets, assets.c.id == inbox_drops.c.asset)
+    registered = query.where(inbox_drops.c.prefix == objects.source, assets.c.record.is_not(None))
+    drops = connection.execute(registered.order_by(assets.c.created.desc()))
+    return [drop for drop in drops if objects.are_files_of(drop.etag, drop.listing)]
