@@ -148,8 +148,8 @@ def _credentials(host: str) -> str | None:
 
 
 async def _head(url: str, basic: str | None, transport: CheckedTransport | None) -> httpx.Response:
-    """The answer to a HEAD request, authenticated if the registry needs that."""
-    async with httpx.AsyncClient(transport=transport, timeout=None) as client:  # noqa: S113 - the caller has a limit
+    """The answer to a HEAD request, authenticated if the registry needs that. The caller limits its time."""
+    async with httpx.AsyncClient(transport=transport, timeout=None, follow_redirects=False) as client:  # noqa: S113
         answer = await client.head(url, headers={"Accept": _MANIFESTS})
         if answer.status_code == 401:
             challenge = answer.headers.get("WWW-Authenticate", "")
