@@ -6,6 +6,8 @@ import re
 
 import click
 
+from polyshare.domain.sizes import read_bytes
+
 _AMOUNT = r"(\d{1,18}(?:\.\d+)?|\.\d+)\s*"
 _SECONDS = {
     **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), 1),
@@ -45,9 +47,3 @@ def read_seconds(text: str) -> int | None:
     if not re.fullmatch(f"(?:{part})+", text):
         return None
     return int(sum(float(amount) * _SECONDS[unit] for amount, unit in re.findall(part, text)))
-
-
-def read_bytes(text: str) -> int | None:
-    """Read 2G, 2gb, 2Gi or 2 GiB, which are all 2^31. None if it is no size."""
-    found = re.fullmatch(rf"{_AMOUNT}(?:([kmgt])i?)?b?", text.strip().lower())
-    return int(float(found[1]) * 1024 ** "bkmgt".index(found[2] or "b")) if found else None

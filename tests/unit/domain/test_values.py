@@ -6,8 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from polyshare.cli.units import read_bytes, read_seconds
+from polyshare.cli.units import read_seconds
 from polyshare.domain.metadata import Scalar
+from polyshare.domain.sizes import read_bytes
 from polyshare.domain.values import read_metadata, read_pairs, read_parameter, write_parameter
 
 
