@@ -49,3 +49,23 @@ def test_small_jobs_pass_a_large_one_only_if_they_do_not_delay_it() -> None:
 def test_job_avoids_cores_that_other_programs_or_translations_use() -> None:
     _, training = Schedule(range(5)).admit([entry(0, Action.TRANSLATE), entry(1)], idle=dict.fromkeys((1, 2, 3, 4), 9))
     assert training.cores == {4}
+
+
+def test_long_jobs_of_one_organisation_hold_up_another_only_briefly() -> None:
+    schedule, hog = Schedule(range(2)), [entry(n, organisation=1) for n in range(4)]
+    assert len(schedule.admit(hog)) == 2
+    waiting = [*hog[2:], entry(100, organisation=2), entry(101, organisation=2)]
+    assert not schedule.admit(waiting, now=129)
+    assert [grant.entry.name for grant in schedule.admit(waiting, now=130)] == ["100"]
+    del waiting[2]
+    assert not schedule.admit(waiting, now=1000)
+    schedule.release("0")
+    assert not schedule.admit(waiting, now=1000)  # each has one of the two slots now
+    schedule.release("100")
+    assert [grant.entry.name for grant in schedule.admit(waiting, now=1000)] == ["101"]
+
+
+def test_jobs_beyond_the_slots_are_bounded_and_share_no_gpu() -> None:
+    schedule = Schedule(range(2), gpus=(Path("gpu"),))
+    waiting = [entry(n, organisation=n, gpus=int(n in (0, 2))) for n in range(9)]
+    assert [grant.entry.name for grant in schedule.admit(waiting, now=1000)] == ["0", "1", "3", "4"]

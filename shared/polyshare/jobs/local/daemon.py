@@ -121,7 +121,7 @@ class Daemon:
         self._changed, self._next_reading = changed, min([now + pause, *retries])
         before, self._idle_ticks = self._idle_ticks, machine.idle_ticks()
         idle = {core: ticks - before.get(core, 0) for core, ticks in self._idle_ticks.items()}
-        for grant in self._schedule.admit(self._waiting(), idle):
+        for grant in self._schedule.admit(self._waiting(), idle, time.time()):
             self._start(grant, client)
 
     def _waiting(self) -> list[Entry]:

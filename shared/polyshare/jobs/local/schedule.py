@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from polyshare.jobs.local.spool import Entry
 from polyshare.jobs.steps import TRANSLATION_RUNS
 
 _INGESTS = 2  # at a time
+_PATIENCE = 30.0  # seconds that an organisation without a running job waits for a slot
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +29,9 @@ class Grant:
 class Schedule:
     """Up to `slots` jobs run at a time. They share cores only if there are more slots than cores.
 
+    Jobs can take days, and are never interrupted. So an organisation that runs nothing and has waited too long starts
+    one job beyond the slots, on shared cores. At most twice as many jobs as there are slots run then.
+
     Organisations take turns. A job that waits for GPUs lets others pass. One that waits for cores lets only those pass
     that leave it enough. Ingests mostly wait for the store, so they have slots of their own and no cores.
     """
@@ -38,13 +42,17 @@ class Schedule:
         self._turns: dict[str, int] = {}  # organisation → number of its last start
         self._running: dict[str, Grant] = {}  # by spool name
 
-    def admit(self, waiting: Sequence[Entry], idle: Mapping[int, int] = {}) -> list[Grant]:
-        """The jobs to start now. Cores with more recent `idle` time are used first."""
+    def admit(self, waiting: Sequence[Entry], idle: Mapping[int, int] = {}, now: float = 0.0) -> list[Grant]:
+        """The jobs to start `now`, in Unix seconds. Cores with more recent `idle` time are used first."""
         grants = []
         for ingests, slots in ((True, min(_INGESTS, self._slots)), (False, self._slots)):
             queue = [one for one in waiting if one.is_ingest == ingests]
             running = [one for one in self._running.values() if one.entry.is_ingest == ingests]
-            while len(running) < slots and (entry := self._next(queue, running)):
+            while len(running) < 2 * slots:
+                entry = self._next(queue, running) if len(running) < slots else None
+                entry = entry or self._overdue(queue, running, now)
+                if entry is None:
+                    break
                 queue.remove(entry)
                 grant = self._running[entry.name] = self._grant(entry, idle)
                 self._turns[entry.organisation] = max(self._turns.values(), default=0) + 1
@@ -57,18 +65,32 @@ class Schedule:
         del self._running[name]
 
     def _next(self, queue: list[Entry], running: list[Grant]) -> Entry | None:
-        """Jobs of the organisation with the fewest running jobs come first, then of the one that waited longest."""
-        jobs = Counter(one.entry.organisation for one in running)
+        """The first job in turn for which cores are free."""
         capacity = max(len(self._cores), self._slots)
-        free, gpus = capacity - sum(len(one.cores) for one in running), len(self._free_gpus())
-        for entry in sorted(queue, key=lambda e: (jobs[e.organisation], self._turns.get(e.organisation, 0), e.order)):
-            if gpus < entry.gpus <= len(self._gpus) or not _is_within_maxima(entry, running):
-                continue
+        free = capacity - sum(len(one.cores) for one in running)
+        for entry in self._in_turn(queue, running):
             if (cores := self._core_count(entry)) <= free:
                 return entry
             passed = sum(len(one.cores) for one in running if one.entry.order > entry.order)
             free = min(free, capacity - cores - passed)
         return None
+
+    def _overdue(self, queue: list[Entry], running: list[Grant], now: float) -> Entry | None:
+        """The first job in turn that has waited too long, while only other organisations run jobs."""
+        busy = {one.entry.organisation for one in running}
+        overdue = [one for one in queue if one.organisation not in busy and now - one.submitted >= _PATIENCE]
+        return next(self._in_turn(overdue, running), None)
+
+    def _in_turn(self, queue: list[Entry], running: list[Grant]) -> Iterator[Entry]:
+        """Jobs of the organisation with the fewest running jobs come first, then of the one that waited longest.
+
+        Leaves out those that wait for GPUs, or for their organisation's other jobs.
+        """
+        jobs, gpus = Counter(one.entry.organisation for one in running), len(self._free_gpus())
+        for entry in sorted(queue, key=lambda e: (jobs[e.organisation], self._turns.get(e.organisation, 0), e.order)):
+            waits_for_gpus = gpus < entry.gpus <= len(self._gpus)
+            if not waits_for_gpus and _is_within_maxima(entry, running):
+                yield entry
 
     def _core_count(self, entry: Entry) -> int:
         """The requested number, else as many as suit the inputs, up to half of the machine. Load has no influence."""

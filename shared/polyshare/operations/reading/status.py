@@ -11,7 +11,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, Caller, Kind, Role, State
+from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
 from polyshare.operations.access import find
@@ -26,17 +26,20 @@ _ENDS = (*COMPLETE, State.FAILED)
 _MINE: sa.BindParameter[str] = sa.bindparam("asset")
 _STAGES = sa.select(stages).where(stages.c.asset == _MINE).order_by(stages.c.row)
 _JOB = sa.select(jobs).where(jobs.c.asset == _MINE)
-# Organisations take turns: first the first job of each, then the second of each.
-_OWN_TURN = sa.func.row_number().over(partition_by=assets.c.organisation, order_by=(jobs.c.created, jobs.c.id))
+# Organisations take turns: first the first job of each, then the second of each. A running job has used its turn.
+# Ingests have a queue of their own.
+_IS_QUEUED, _IS_INGEST = jobs.c.state == JobState.QUEUED, jobs.c.action == Action.INGEST
+_OWN_TURN = sa.func.row_number().over(
+    partition_by=(assets.c.organisation, _IS_INGEST), order_by=(_IS_QUEUED, jobs.c.created, jobs.c.id)
+)
 _QUEUE = (
-    sa.select(jobs.c.id, _OWN_TURN.label("turn"), jobs.c.created)
+    sa.select(jobs.c.id, jobs.c.state, jobs.c.created, _OWN_TURN.label("turn"), _IS_INGEST.label("is_ingest"))
     .join(assets, assets.c.id == jobs.c.asset)
-    .where(jobs.c.state == JobState.QUEUED)
+    .where(jobs.c.state.in_(STARTED))
     .cte()
 )
-_PLACES = sa.select(
-    _QUEUE.c.id, sa.func.row_number().over(order_by=(_QUEUE.c.turn, _QUEUE.c.created, _QUEUE.c.id)).label("place")
-).subquery()
+_PLACE = sa.func.row_number().over(partition_by=_QUEUE.c.is_ingest, order_by=_QUEUE.c["turn", "created", "id"])
+_PLACES = sa.select(_QUEUE.c.id, _PLACE.label("place")).where(_QUEUE.c.state == JobState.QUEUED).subquery()
 _POSITION = sa.select(_PLACES.c.place).where(_PLACES.c.id == sa.bindparam("job"))
 _ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
 _ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))

@@ -165,6 +165,20 @@ def test_organisations_take_turns_in_the_queue(world: World) -> None:
     assert status(world.ports, CAROL, other.id).position == 2
 
 
+def test_running_jobs_have_used_their_organisations_turn(world: World) -> None:
+    running, waiting = (world.model(world.dataset().id) for _ in range(2))
+    other = world.model(world.dataset(caller=CAROL).id, CAROL)
+    world.drop("third/dropped/", {"a.csv": b"1"})
+    world.sweep()
+    world.deliver()
+    (row,) = world.rows(sa.select(jobs).where(jobs.c.asset == running.id))
+    world.post("complete_job", f"/{row.id}/start", {"attempt": 1}, token=world.runner.queue[row.id, 1].token)
+    assert status(world.ports, CAROL, other.id).position == 1
+    assert status(world.ports, ALICE, waiting.id).position == 2
+    listed = [(one.organisation, one.position) for one in world.get("query_status", "/", ADMIN).jobs]
+    assert listed == [("acme", None), ("other", 1), ("third", 1), ("acme", 2)]
+
+
 def test_models_are_found_by_their_metrics(world: World) -> None:
     digits = world.dataset(metadata={"licence": "MIT", "rows": 10, "clean": True, "release": "007", "gap": "-"}).id
     models = [world.model(digits, parameters={"framework": name}, translate=False).id for name in ("a", "b")]
