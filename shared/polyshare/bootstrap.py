@@ -17,6 +17,7 @@ from polyshare.private_files import read_secret
 from polyshare.settings import Settings
 from polyshare.telemetry import logs
 from polyshare.web.auth import Authenticator, Issuer
+from polyshare.web.request_counter import RequestCounter
 
 if TYPE_CHECKING:
     from polyshare.api import InboxCredentials
@@ -55,6 +56,7 @@ def build(settings: Settings) -> Ports:
     """Raises Misconfigured."""
     from polyshare.catalogue import Catalogue
     from polyshare.catalogue.relay import Relay, gather
+    from polyshare.store.disk import free_bytes
     from polyshare.telemetry.opentelemetry import Telemetry
 
     relay, telemetry = Relay(), Telemetry(os.environ)
@@ -79,6 +81,8 @@ def build(settings: Settings) -> Ports:
         wake=relay.wake if settings.background else lambda: None,
         detach=_detach if settings.background else lambda work: work(),
         gather=gather,
+        free_bytes=lambda: free_bytes(settings.s3_folder) if settings.s3_folder else None,
+        count_request=RequestCounter().count,
         telemetry=telemetry,
         ending=is_ending,
         close=close,

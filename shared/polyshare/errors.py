@@ -95,6 +95,13 @@ class Unavailable(PolyshareError):
         self.retry_after = retry_after  # seconds
 
 
+class TooManyRequests(Unavailable):
+    """The caller exceeded a rate limit. Retry after `retry_after` seconds."""
+
+    # Released clients read only the part after the slash, and retry only what they take for Unavailable.
+    slug, status = "too-many-requests/unavailable", 429
+
+
 class Undecided(PolyshareError):
     """A verification had no result because something was missing; the message names it."""
 

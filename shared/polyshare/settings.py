@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 
 from polyshare.domain import decoding
+from polyshare.domain.sizes import read_bytes
 from polyshare.errors import Misconfigured
 
 
@@ -82,6 +83,23 @@ class Settings:
     organisation_maxima: Mapping[str, Any] = field(default_factory=dict)  # running at a time: {"jobs": 4, "gpus": 2}
     sweep_seconds: float = 2.0  # between two sweeps of the embedded stack
     most_upload_bytes: int = 5 * 1024**4  # largest size of all files of one upload
+    quota: str = ""  # the most that an organisation can store, such as 500G; "": no limit
+    organisation_quotas: Mapping[str, Any] = field(default_factory=dict)  # instead of quota: {"acme": "2T", "lab": ""}
+    request_limit: int = 2000  # requests of one caller in 10 seconds; 0: no limit
+    failed_sign_in_limit: int = 100  # failed sign-ins from one address in 10 seconds; 0: no limit
+    client_address_header: str = ""  # header in which your proxy names the client's address; "": trust none
+
+    def __post_init__(self) -> None:
+        quotas = {f"ORGANISATION_QUOTAS of {name}": size for name, size in self.organisation_quotas.items()}
+        for name, size in {"QUOTA": self.quota, **quotas}.items():
+            if size != "" and read_bytes(str(size)) is None:
+                raise Misconfigured(f'POLYSHARE_{name} is {size!r}: set a size such as 500G, or "" for no limit')
+        if min(self.request_limit, self.failed_sign_in_limit) < 0:
+            raise Misconfigured("POLYSHARE_REQUEST_LIMIT or POLYSHARE_FAILED_SIGN_IN_LIMIT is negative: 0 is no limit")
+
+    def quota_of(self, organisation: str) -> int | None:
+        """The most bytes that an organisation can store. None: no limit."""
+        return read_bytes(str(self.organisation_quotas.get(organisation, self.quota)))
 
     @property
     def people_issuer(self) -> str:

@@ -1,8 +1,9 @@
-"""Syncs the files of SeaweedFS to disk, which it never does itself."""
+"""The disk of SeaweedFS: its free space, and syncing files to it, which SeaweedFS never does itself."""
 
 from __future__ import annotations
 
 import os
+import shutil
 import threading
 import time
 from contextlib import suppress
@@ -12,6 +13,13 @@ from polyshare.private_files import sync
 
 _COARSE = 1.0  # seconds by which a file's time can lag behind
 _SECONDS = 60.0  # a sync can write gigabytes
+_RESERVE = 0.01  # SeaweedFS stops writing when less than this share of its disk is free
+
+
+def free_bytes(folder: str) -> int:
+    """The bytes that a store in this folder can still write."""
+    disk = shutil.disk_usage(folder)
+    return max(disk.free - int(disk.total * _RESERVE), 0)
 
 
 class Disk:

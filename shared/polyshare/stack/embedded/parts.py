@@ -56,6 +56,11 @@ _CHOICES = (  # settings of the environment
     "job_limits",
     "job_maxima",
     "organisation_maxima",
+    "quota",
+    "organisation_quotas",
+    "request_limit",
+    "failed_sign_in_limit",
+    "client_address_header",
     "oidc_issuer",
     "oidc_client",
     "oidc_scope",
@@ -217,6 +222,7 @@ class Stack:
                 "public_url": url + "/{function}",
                 "s3_public_endpoint": url,
                 "ledger_public_rpc": url + "/ledger",
+                "client_address_header": "X-Forwarded-For",  # Caddy replaces the one that a client sends
             }
             if self.address.certificate == "internal":
                 settings["authority_file"] = str(caddy.authority_path(self.layout))
@@ -224,6 +230,7 @@ class Stack:
                 settings["s3_public_endpoint"] = ""
         settings |= self._chosen
         write_json(self.layout.settings, {**settings, "own": [name for name in _OWN if name in self._chosen]})
+        Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})  # a wrong one is named here, not in a log
 
     def _chain(self) -> Service:
         self._node.path.mkdir(mode=0o700, parents=True, exist_ok=True)

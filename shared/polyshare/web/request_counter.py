@@ -1,0 +1,34 @@
+"""Counts requests in this process's memory, with the library `limits`."""
+
+from __future__ import annotations
+
+import math
+import time
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from limits.strategies import RateLimiter
+
+WINDOW_SECONDS = 10  # short, because clients give up after a minute
+
+
+class RequestCounter:
+    """The library is imported with the first counted request: functions that only get events never need it."""
+
+    def count(self, key: str, most: int) -> int:
+        """Count a request. Returns 0 for the first `most` of a key in a window, then the seconds until its end."""
+        from limits import RateLimitItemPerSecond
+
+        limit = RateLimitItemPerSecond(most, WINDOW_SECONDS)
+        if self._limiter.hit(limit, key):
+            return 0
+        remaining = self._limiter.get_window_stats(limit, key).reset_time - time.time()
+        return max(1, math.ceil(remaining))
+
+    @cached_property
+    def _limiter(self) -> RateLimiter:
+        from limits.storage import MemoryStorage
+        from limits.strategies import FixedWindowRateLimiter
+
+        return FixedWindowRateLimiter(MemoryStorage())
