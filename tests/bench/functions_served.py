@@ -47,6 +47,7 @@ def prepare(folder: Path) -> dict[str, Any]:
         "event_token_file": str(folder / "event.token"),
         "jwt_issuer": ISSUER,
         "jwks_file": str(folder / "jwks.json"),
+        "request_limit": str(10**9),  # each request is counted, and none is refused
     }
     return {
         "environ": {f"POLYSHARE_{name.upper()}": value for name, value in named.items()},

@@ -16,13 +16,14 @@ from polyshare import errors
 from polyshare.client.auth.session import Session
 from polyshare.client.profile import Profile
 from polyshare.domain import decoding
-from polyshare.errors import PolyshareError, Unavailable
+from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
 from polyshare.settings import function_url
 from polyshare.transport.connections import LOCAL, Connections, body_of
 
 _T = TypeVar("_T")
 _BRIEF = 2.0  # seconds to wait for an unreachable server
 _KINDS = {one.slug: one for one in vars(errors).values() if isinstance(one, type) and issubclass(one, PolyshareError)}
+_RETRIED = {kind.status: kind for kind in (TooManyRequests, Unavailable)}
 
 
 class Reply(NamedTuple):
@@ -143,9 +144,12 @@ def _problem(reply: Reply, url: str) -> PolyshareError:
         slug = str(document["type"]).rpartition(":")[2].rpartition("/")[2]
         detail = str(document["detail"])
     except (ValueError, KeyError, TypeError, RecursionError):
-        text = f"{url.partition('?')[0]} answered HTTP {reply.status} without a reason: is it a polyshare registry?"
-        return Unavailable(text) if reply.status >= 500 else PolyshareError(text)
-    error = Unavailable(detail) if reply.status == 503 else _KINDS.get(slug, PolyshareError)(detail)
+        detail = f"{url.partition('?')[0]} answered HTTP {reply.status} without a reason: is it a polyshare registry?"
+        if reply.status != TooManyRequests.status:
+            return Unavailable(detail) if reply.status >= 500 else PolyshareError(detail)
+        document, slug = {}, ""  # from a proxy with a limit of its own
+    kind = _RETRIED.get(reply.status) or _KINDS.get(slug, PolyshareError)
+    error = kind(detail)
     error.fields = {k: v for k, v in document.items() if k not in ("type", "title", "status", "detail")}
     if isinstance(error, Unavailable):
         wait = reply.headers.get("retry-after", "")

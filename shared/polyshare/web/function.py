@@ -39,7 +39,8 @@ from polyshare.web import pages, reference
 from polyshare.web.auth import bearer_of_basic
 from polyshare.web.form import is_form
 from polyshare.web.notifiers import check_notifier, consent
-from polyshare.web.problems import problem
+from polyshare.web.problems import problem, retry_headers
+from polyshare.web.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
 from polyshare.web.readiness import Readiness
 from polyshare.web.request import (
     LARGEST_ANONYMOUS,
@@ -79,10 +80,11 @@ class Function:
         html: bool = False,  # accept a session's cookie, and answer errors as pages
         forms: bool = False,  # accept forms as bodies
         timed: bool = False,  # accept unsigned events as timer ticks, see `_read_event`
+        limited: bool = True,  # limit the requests of each caller
         needs: Sequence[str] = (),  # settings whose files must exist
     ) -> None:
         self.name, self.routes, self.on_event, self.basic, self.timed = name, routes, on_event, basic, timed
-        self.html, self.forms = html, forms
+        self.html, self.forms, self.limited = html, forms, limited
         self._paths = _patterns(routes)
         takes_events = on_event is not None or any(route.auth == "platform" for route in routes)
         self._readiness = Readiness([*(["event_token_file"] if takes_events else []), *needs])
@@ -115,7 +117,9 @@ class Function:
             if isinstance(error, PolyshareError) and error.status != 500:
                 log.problem = {"problem": error.message[:500]}
                 if self.html and "text/html" in request.headers.get("accept", ""):
-                    return pages.refuse(request, error)
+                    page = pages.refuse(request, error)
+                    page.headers.update(retry_headers(error))
+                    return page
                 challenge = {"www-authenticate": _BASIC} if self.basic and error.status == 401 else None
                 return problem(error, challenge)
             reference = uuid.uuid4().hex[:12]  # links the response to the log, which has the details
@@ -138,7 +142,8 @@ class Function:
         if method in routes:
             log.route = routes[method].path
             log.add_parameters(parameters)
-            return await self._call(routes[method], request, headers, parameters)
+            with limit_failed_sign_ins(_ports_of(request), request):
+                return await self._call(routes[method], request, headers, parameters)
         methods = {*routes, "OPTIONS", *(["HEAD"] if "GET" in routes else [])}
         if path == "/" and self.on_event is not None:
             methods.add("POST")
@@ -183,8 +188,10 @@ class Function:
             caller = world.authenticator.known(authorization, now) or await in_thread(
                 lambda: caller_of(world, authorization, now)
             )
+            if self.limited:
+                limit_requests(world, request, caller)
             if route.auth == "user" and not caller.subject:
-                raise Unauthenticated("this needs a token: run polyshare login")
+                raise NoToken("this needs a token: run polyshare login")
         request.state.caller = caller
         call = Call(
             ports=world,

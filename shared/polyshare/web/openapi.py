@@ -75,7 +75,7 @@ Clients address functions by a URL template: `http://127.0.0.1:8080/{function}` 
 function, `https://{function}.models.example.org`; there the first segment of the paths below is not part of the path.
 
 Errors are RFC 9457 problem documents with a stable `type`. Without read access, an asset appears not to exist. After a
-503 response, retry after the time in Retry-After."""
+429 or 503 response, retry after the time in Retry-After."""
 
 
 def document() -> dict[str, Any]:
@@ -282,7 +282,7 @@ def _answer(kind: type[Any] | None) -> dict[str, Any]:
 
 
 def _failures(function: Function, route: Route) -> set[int]:
-    failures = {400, 401, 500, 503}
+    failures = {400, 401, 429, 500, 503}
     if route.method != "GET":
         failures |= {403, 409, 413}
     if function.basic:
@@ -316,7 +316,7 @@ def _problems() -> Iterator[tuple[str, Any]]:
             "description": title_of(kind),
             "content": {"application/problem+json": {"schema": schema}},
         }
-        if kind is errors.Unavailable:
+        if issubclass(kind, errors.Unavailable):
             answer["headers"] = {"Retry-After": {"schema": {"type": "integer"}, "description": "seconds"}}
         if kind is errors.Unauthenticated:
             answer["headers"] = {"WWW-Authenticate": {"schema": {"type": "string"}}}

@@ -9,6 +9,7 @@ from starlette.responses import Response
 
 from polyshare.errors import (
     PolyshareError,
+    TooManyRequests,
     Unauthenticated,
     Unavailable,
 )
@@ -25,12 +26,17 @@ def problem(error: PolyshareError, headers: Mapping[str, str] | None = None) -> 
         "status": error.status,
         "detail": error.message,
     }
-    extra = dict(headers or {})
-    if isinstance(error, Unavailable):
-        extra["retry-after"] = str(error.retry_after)
+    if isinstance(error, TooManyRequests):
+        document["asked_to_wait"] = error.retry_after  # clients of format 1 read Retry-After only with a 503
+    extra = {**(headers or {}), **retry_headers(error)}
     if isinstance(error, Unauthenticated):
         extra.setdefault("www-authenticate", 'Bearer realm="polyshare"')
     return Response(msgspec.json.encode(document), error.status, extra, "application/problem+json")
+
+
+def retry_headers(error: PolyshareError) -> dict[str, str]:
+    """Retry-After, if repeating the request may help."""
+    return {"retry-after": str(error.retry_after)} if isinstance(error, Unavailable) else {}
 
 
 def title_of(kind: type[PolyshareError]) -> str:

@@ -44,6 +44,12 @@ def test_unavailable_calls_are_retried_after_retry_after(registry: Any, client: 
     assert client.list() == api.Listing([], None)
 
 
+def test_429_of_a_proxy_is_retried(registry: Any, client: Client, fault: dict[str, Any]) -> None:
+    registry.faults.append(answer(fault, 429, "slow down", **{"retry-after": "0"}))
+    registry.faults.append(answer(fault, 200, {"assets": [], "cursor": None}))
+    assert client.list() == api.Listing([], None)
+
+
 @pytest.mark.parametrize(("code", "delay", "header"), [(400, float("nan"), "1"), (400, -1e9, "1"), (503, 1, "²")])
 def test_registry_can_t_choose_another_pause(
     registry: Any, client: Client, fault: dict[str, Any], code: int, delay: float, header: str

@@ -109,6 +109,8 @@ locals {
       runner             = "argo"
       runner_namespace   = var.namespaces.jobs
     },
+    # With a domain, clients can bypass the gateway, and forge its header.
+    var.address != null && var.domain == null ? { client_address_header = "Polyshare-Client" } : {},
     var.settings,
   )
 }

@@ -16,7 +16,8 @@ def read(call: Call) -> Answer:
     return Answer(200, call.ports.ledger().forward(call.body))
 
 
-function = Function("ledger", [Route("POST", PATH, read, {200: None}, body=Any, auth="anyone")])
+# Not limited, because clients of JSON-RPC repeat no request after a 429.
+function = Function("ledger", [Route("POST", PATH, read, {200: None}, body=Any, auth="anyone")], limited=False)
 
 
 def relay_routes() -> list[Mounted]:
