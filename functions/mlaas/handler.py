@@ -55,7 +55,8 @@ def put(call: Call) -> Answer:
         if next(files, None):
             raise Invalid("the form has several files: send one")
 
-    return Answer(200, operations.put_model(call.ports, call.caller, call.path["id"], file.filename or "", content()))
+    name = file.filename or ""
+    return Answer(200, operations.put_model(call.ports, call.caller, call.path["id"], name, content(), call.length))
 
 
 def model_bytes(call: Call) -> Answer:

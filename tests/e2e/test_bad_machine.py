@@ -92,7 +92,7 @@ def test_full_disk_loses_no_acknowledged_data(small_disk: Machine, folder: Path,
         if done.returncode == 0:
             acknowledged.append(small_disk.client().list(name=name).assets[0].id)
         else:
-            assert done.returncode == 2, done.stderr
+            assert done.returncode in (1, 2), done.stderr  # refused beforehand, or by the store
             assert "disk" in done.stderr, done.stderr
     assert len(acknowledged) < 3, "64 MiB can't have been stored"
     assert "disk" in _failed_checks(small_disk)

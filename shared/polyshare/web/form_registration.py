@@ -43,7 +43,8 @@ def register_request(call: Call, kind: Kind, register: Register) -> Answer:
             path = _path_of(part)
             if staging is None:
                 organisation = _organisation(call, fields)
-                staging = stack.enter_context(Staging(call.ports, call.caller, kind, organisation))
+                staging = Staging(call.ports, call.caller, kind, organisation, announced=call.length)
+                stack.enter_context(staging)
             if path in staging.stored:
                 raise Invalid(f"two files are named {path!r}: add their folders, as in file=@a/x.csv;filename=a/x.csv")
             files.append(staging.add(path, part.content))

@@ -33,6 +33,12 @@ class Call:
     authorization: str = ""  # the header, or what a session's cookie stands for
     headers: Mapping[str, str] = field(default_factory=dict)
 
+    @property
+    def length(self) -> int:
+        """The bytes of the body, or 0 if the request does not state them."""
+        stated = self.headers.get("content-length", "")
+        return int(stated) if stated.isdecimal() else 0
+
     def number(self, name: str, default: float, *, maximum: float) -> float:
         """A number from 0 to `maximum` in the query string. Raises Invalid."""
         text = self.query.get(name)

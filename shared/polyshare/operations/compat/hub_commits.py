@@ -34,6 +34,7 @@ from polyshare.operations.registration.declare import Declaration, declare
 from polyshare.operations.registration.register import acknowledge, confirm, last_version
 from polyshare.operations.registration.reserve import looks_like_an_id, reserve, reserved_name
 from polyshare.operations.registration.staging import Staging
+from polyshare.operations.storage.room import check_room
 from polyshare.operations.uploads.blobs import parts_key, prefix
 from polyshare.operations.uploads.checks import in_background
 from polyshare.operations.uploads.parts import start_multiparts
@@ -174,9 +175,12 @@ def start_uploads(ports: Ports, caller: Caller, kind: str, name: str, objects: S
     size, most = sum(one.size for one in objects), ports.settings.most_upload_bytes
     if size > most or not all(one.size for one in objects):
         raise TooLarge(f"{size} bytes can't be uploaded: a file has at least 1 byte, and all together at most {most}")
+    there = [one for one in objects if _sent_before(ports, caller, name, one) or _is_sent(ports, upload, one)]
+    new = [one for one in objects if one not in there and started(ports, _key_of(upload, one)) is None]
+    check_room(ports, upload.organisation, sum(one.size for one in new))  # the others count as open uploads already
     for one in objects:
         key = _key_of(upload, one)
-        if _sent_before(ports, caller, name, one) or _is_sent(ports, key, one):
+        if one in there:
             yield []
             continue
         start_multiparts(ports, upload.id, {key}, checked=False)
@@ -393,8 +397,9 @@ def _sent_before(ports: Ports, caller: Caller, name: str, one: Object) -> str | 
     return sent if sent and ports.store().head(Bucket.BLOBS, sent) else None  # not if the version with it was erased
 
 
-def _is_sent(ports: Ports, key: str, uploaded: Object) -> bool:
+def _is_sent(ports: Ports, upload: Asset, uploaded: Object) -> bool:
     """Whether the store has the right file, whose check was interrupted or outlasted the client's patience."""
+    key = _key_of(upload, uploaded)
     try:
         is_there = started(ports, key) is not None and ports.store().head(Bucket.BLOBS, key) is not None
         return is_there and _finish(ports, key, uploaded)

@@ -30,6 +30,7 @@ from polyshare.operations.registration.register import confirm, uploading
 from polyshare.operations.registration.reserve import details_of, is_reserved, reserve
 from polyshare.operations.registration.staging import Staging
 from polyshare.operations.rule import readable
+from polyshare.operations.storage.room import check_room
 
 KINDS: dict[mlaas.Type, Kind] = {
     "dataset": Kind.DATASET,
@@ -41,7 +42,7 @@ _HASH = re.compile(r"(?:sha256:)?([0-9a-fA-F]{64})")
 
 
 def reserve_dataset(ports: Ports, caller: Caller, body: mlaas.ReserveDataset) -> mlaas.DatasetReserved:
-    """Raises Invalid, Forbidden."""
+    """Raises Invalid, Forbidden, TooLarge."""
     organisation = str(body.organization_id)
     details: dict[str, Any] = {}
     if body.size_bytes is not None:
@@ -49,6 +50,7 @@ def reserve_dataset(ports: Ports, caller: Caller, body: mlaas.ReserveDataset) ->
     if body.hash is not None:
         details["hash"] = hash_of(body.hash)
     fields = {"samples_dimension": _flat(body.samples_dimension)}
+    check_room(ports, organisation_of(caller, organisation), body.size_bytes or 0)
     asset = reserve(ports, caller, Kind.DATASET, organisation, details, fields)
     return mlaas.DatasetReserved(asset, f"{organisation}/{asset}/")
 
@@ -103,15 +105,18 @@ def train(ports: Ports, caller: Caller, model: str, parameters: dict[str, Any]) 
     return _accepted(ports, caller, model)
 
 
-def put_model(ports: Ports, caller: Caller, model: str, name: str, content: Iterator[bytes]) -> mlaas.ModelAccepted:
+def put_model(
+    ports: Ports, caller: Caller, model: str, name: str, content: Iterator[bytes], length: int = 0
+) -> mlaas.ModelAccepted:
     """Store the file of a reserved unverified model and register it. Idempotent.
 
-    Raises NotFound, Mismatch if the file differs from the announced hash, Conflict if the model has another file.
+    `length` is that of the request, if it is known. Raises NotFound, TooLarge, Mismatch if the file differs from the
+    announced hash, Conflict if the model has another file.
     """
     row = own(ports, caller, model, Kind.IMPORTED_MODEL)
     path = _file_name(name)
     if is_reserved(row):
-        with Staging(ports, caller, row.kind, row.organisation, model) as staging:
+        with Staging(ports, caller, row.kind, row.organisation, model, announced=length) as staging:
             file, announced = staging.add(path, content), details_of(row).get("hash")
             if not file.size:
                 raise Invalid("the file is empty")

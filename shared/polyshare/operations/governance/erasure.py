@@ -69,10 +69,13 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         raise Conflict(problem, key=min(retained))
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, asset)
-        connection.execute(files.delete().where(files.c.asset == asset))
-        connection.execute(uploads.delete().where(uploads.c.id == asset))  # it lists the files too
         for upload in its_uploads:
             forget_parts(connection, upload)
+        # A client of the Hub may have sent a file for an earlier version. Its row would still count as stored.
+        is_deleted = multiparts.c.key.in_(mine) & ~others.where(files.c.key == multiparts.c.key).exists()
+        connection.execute(multiparts.delete().where(is_deleted))
+        connection.execute(files.delete().where(files.c.asset == asset))
+        connection.execute(uploads.delete().where(uploads.c.id == asset))  # it lists the files too
         inbox.forget_refusals(connection, asset)
         again = None
         if now < settled:

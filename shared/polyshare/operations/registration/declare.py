@@ -31,11 +31,12 @@ from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibil
 from polyshare.domain.hashing import hash_bytes
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import check_fields
-from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
+from polyshare.errors import Conflict, Erased, Invalid, Mismatch, TooLarge
 from polyshare.operations.access import check_content, find, organisation_of
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.reserve import redeem
+from polyshare.operations.storage.room import check_declared, check_disk
 from polyshare.operations.uploads.reuse import reusable
 from polyshare.operations.uploads.session import open_upload
 
@@ -144,16 +145,28 @@ def _begin(
     if declaration.kind == Kind.TRANSLATION and (model := lock_asset(connection, declaration.parents[0][0])):
         values |= {"access": Access.MODEL, "visibility": model.visibility}
     for position, (parent, role) in enumerate(declaration.parents):
+        if role != "model":  # a translation is erased with its model, whenever it was declared
+            _hold_source(connection, parent)
         connection.execute(parents.insert(), {"asset": asset, "position": position, "parent": parent, "role": role})
     if declaration.job:
         organisations = sorted(caller.organisations)
         add_job(connection, ports.new_id(), asset, declaration.job, now, organisations=organisations)
     manifest = declaration.manifest
     reused = {**reusable(connection, ports, caller, organisation, manifest), **declaration.stored}
+    absent = [entry for entry in manifest.entries if entry.path not in reused]
+    check_disk(connection, ports, sum(entry.size for entry in absent))
     connection.execute(stages.insert(), {"asset": asset, "stage": State.UPLOADING, "at": now})
     connection.execute(assets.insert(), values)
     open_upload(connection, ports, asset, organisation, manifest, reused)
-    return [entry.path for entry in manifest.entries if entry.path not in reused]
+    check_declared(connection, ports, organisation, asset, trains=declaration.job is Action.TRAIN)
+    return [entry.path for entry in absent]
+
+
+def _hold_source(connection: sa.Connection, source: str) -> None:
+    """Lock a source, so that pruning waits and then finds the new link. Raises Erased if an erasure came first."""
+    erased = sa.select(assets.c.erased).where(assets.c.id == source).with_for_update(read=True)
+    if connection.scalar(erased) is not None:
+        raise Erased(f"{source} was erased in the meantime: use another version")
 
 
 def _claim_key(connection: sa.Connection, entry: Mapping[str, Any]) -> str | None:

@@ -49,6 +49,7 @@ from polyshare.operations.registration.inbox_status import LARGEST_DOCUMENT, OUT
 from polyshare.operations.registration.inbox_withdrawals import Limit, check_not_withdrawn, limit_of, restrict
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
+from polyshare.operations.storage.room import check_room
 from polyshare.operations.uploads.blobs import prefix as blobs_of
 from polyshare.ports import Bucket, Listed
 
@@ -227,6 +228,7 @@ def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
                 _admit(connection, objects, organisation, name, drop, now)
                 check_not_withdrawn(connection, marker, objects)
         _check_announced(announced, objects)
+        check_room(ports, organisation, objects.size)
     except (Misconfigured, NotFound, Unavailable):  # the marker can't be read now: this says nothing about the dataset
         raise
     except PolyshareError as error:

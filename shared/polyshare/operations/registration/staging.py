@@ -24,6 +24,7 @@ from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.operations.registration.register import uploading
 from polyshare.operations.registration.reserve import is_reserved, redeem, reserve
+from polyshare.operations.storage.room import check_room
 from polyshare.operations.uploads.blobs import parts_key, prefix
 from polyshare.operations.uploads.parts import start_multiparts
 from polyshare.ports import Bucket
@@ -32,7 +33,12 @@ from polyshare.ports import Bucket
 class Staging:
     """Register an asset with `id` and `stored` inside the `with` block. At its end, unused blobs are deleted."""
 
-    def __init__(self, ports: Ports, caller: Caller, kind: Kind, organisation: str, reserved: str = "") -> None:
+    def __init__(
+        self, ports: Ports, caller: Caller, kind: Kind, organisation: str, reserved: str = "", *, announced: int = 0
+    ) -> None:
+        """`announced` is the length of the request, if it is known. Raises TooLarge if that does not fit."""
+        check_room(ports, organisation, announced)
+        self._announced, self._received = announced, 0
         self._ports, self._caller, self._kind, self._organisation = ports, caller, kind, organisation
         self.id, self._is_own = reserved, not reserved  # reserved with the first blob
         self.stored: dict[str, str] = {}  # path → key
@@ -51,11 +57,12 @@ class Staging:
             logging.getLogger("polyshare").warning("unused files of %s remain: %s", self.id, error.message)
 
     def add(self, path: str, content: Iterable[bytes]) -> File:
-        """Store a file, with one part in memory at a time. Raises Conflict if the upload was cancelled."""
+        """Store a file, with one part in memory at a time. Raises TooLarge, and Conflict after a cancellation."""
         store, key, multipart = self._ports.store(), self._new_key(), ""
         size, whole, digests = 0, sha256(), list[bytes]()
         for data, is_last in _parts(content):
             self._check_reserved()
+            self._check_room(len(data))
             size += len(data)
             whole.update(data)
             if is_last and not multipart:
@@ -95,6 +102,12 @@ class Staging:
         )
         self._keys.append(f"{prefix(self._organisation, self.id)}sent-{ports.random.bytes(16).hex()}")
         return self._keys[-1]
+
+    def _check_room(self, size: int) -> None:
+        """A request that states no length is checked part by part."""
+        stored, self._received = self._received, self._received + size
+        if self._received > self._announced:
+            check_room(self._ports, self._organisation, self._received, stored=stored)
 
     def _check_reserved(self) -> None:
         with self._ports.catalogue.reading() as connection:

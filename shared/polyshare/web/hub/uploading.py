@@ -11,6 +11,7 @@ from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.operations.compat import hub_commits, hub_parts
+from polyshare.operations.storage.room import check_room
 from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.hub.gitignore import GitIgnore
 from polyshare.web.hub.protocol import as_json, endpoint, named, url_of, warning
@@ -46,6 +47,7 @@ def preupload(call: Call) -> Answer:
     kind, name = named(call)
     base = hub_commits.newest(call.ports, call.caller, kind, name)
     files, ignored, rules = [], [], GitIgnore(call.body.gitIgnore or "")
+    changed = 0  # bytes; a file of the same size may be unchanged, and large files are checked with their batch
     for file in call.body.files:
         if hub_commits.is_left_out(file.path) or rules.ignores(file.path):
             ignored.append(file.path)
@@ -55,6 +57,9 @@ def preupload(call: Call) -> Answer:
         known, mode = base.files.get(check_path(file.path)), "lfs" if is_large else "regular"
         oid = hub_commits.checked_sha256(base, known) if known and mode == "lfs" else None
         files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": False, "oid": oid})
+        if mode == "regular" and (known is None or known.size != file.size):
+            changed += file.size
+    check_room(call.ports, base.asset.organisation, changed)
     return Answer(200, as_json({"files": files}, _left_out(ignored)))
 
 
