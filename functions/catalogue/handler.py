@@ -1,4 +1,4 @@
-"""catalogue: search for assets and show their lineage."""
+"""catalogue: search for assets, and show their lineage and the bytes that they use."""
 
 import re
 from collections.abc import Mapping
@@ -7,6 +7,7 @@ from polyshare import api
 from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
 from polyshare.operations.reading.lineage import MAX_PAGE, lineage, listing
+from polyshare.operations.storage.usage import usage as usage_of
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Route
 
@@ -54,6 +55,11 @@ def family(call: Call) -> Answer:
     return Answer(200, lineage(call.ports, call.caller, call.path["ref"]))
 
 
+def usage(call: Call) -> Answer:
+    """The stored bytes by organisation and name, for the organisations in which the caller can publish."""
+    return Answer(200, usage_of(call.ports, call.caller, call.query.get("organisation")))
+
+
 function = Function(
     "catalogue",
     [
@@ -66,6 +72,7 @@ function = Function(
             query=("q", "kind", "organisation", "name", "cursor", "limit", "where", "sort", "show", "sha256"),
         ),
         Route("GET", "/content/{root}", content, {200: api.Listing}, auth="anyone", query=("cursor",)),
+        Route("GET", "/usage", usage, {200: api.Usage}, query=("organisation",)),
         Route("GET", "/{ref}/lineage", family, {200: api.Lineage}, auth="anyone"),
     ],
 )

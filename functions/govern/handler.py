@@ -1,9 +1,10 @@
-"""govern: cancelling, sharing, visibility, aliases, revocation, erasure, attestations, and the audit log."""
+"""govern: cancelling, sharing, visibility, aliases, revocation, erasure, pruning, attestations, and the audit log."""
 
 from polyshare import api
 from polyshare.operations.governance import aliases, attestations, recall, tokens
 from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import impact as impact_of
+from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Route
@@ -69,6 +70,11 @@ def erase(call: Call) -> Answer:
     return Answer(200, recall.erase(call.ports, call.caller, call.path["ref"], call.body))
 
 
+def prune(call: Call) -> Answer:
+    """Show the old versions of a name that nothing needs, or erase the confirmed ones among them."""
+    return Answer(200, prune_name(call.ports, call.caller, call.path["ref"], call.body))
+
+
 def create_token(call: Call) -> Answer:
     """Create a token for a machine: a role in one organisation, until a date."""
     return Answer(201, tokens.create(call.ports, call.caller, call.body))
@@ -117,6 +123,7 @@ function = Function(
         Route("POST", "/{ref}/revoke", revoke, {200: api.Governed}, body=api.Revoke),
         Route("POST", "/{ref}/attest", attest, {200: api.Attestation}, body=api.Attest),
         Route("POST", "/{ref}/erase", erase, {200: api.Governed}, body=api.Erase),
+        Route("POST", "/{ref}/prune", prune, {200: api.Pruned}, body=api.Prune),
     ],
 )
 govern = function.serve

@@ -71,6 +71,7 @@ DOORS = {
     "govern POST /{ref}/cancel": Door("govern"),
     "govern POST /{ref}/revoke": Door("govern", body={"reason": "backdoor"}),
     "govern POST /{ref}/erase": Door("govern", body={"confirm": "no"}),
+    "govern POST /{ref}/prune": Door("govern", NAMED, {"keep": 1}, path={"ref": "acme%2F<name>"}),
     "govern POST /{ref}/attest": Door("warned", (MODEL, TRANSLATION), {"outcome": "MATCH", "machine": {"cpu": "x"}}),
     "hf GET /api/{kind}": Door("use", NAMED, shows="acme/<name>"),
     "hf GET /api/{kind}/{org}/{name}": Door("use"),
@@ -136,6 +137,8 @@ complete_job POST /{job}/progress
 complete_job POST /{job}/outputs
 complete_job POST /{job}/complete
 query_status GET /
+# Totals for publishers: see tests/unit/operations/storage/test_usage.py.
+catalogue GET /usage
 # The ledger, which is public.
 prove GET /trust-root
 prove GET /proof/{address}

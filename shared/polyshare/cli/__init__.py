@@ -68,10 +68,12 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "alias": ("cli.aliases:alias", "name a version, such as production; aliases can be moved"),
         "revoke": ("cli.recall:revoke", "warn everyone, permanently, not to use an asset"),
         "erase": ("cli.recall:erase", "delete the files of an asset permanently"),
+        "prune": ("cli.prune:prune", "erase the old versions of a name"),
         "audit": ("cli.govern:audit", "show the audit log"),
     },
     "Operate": {
         "queue": ("cli.trainings:queue", "show the jobs that run and wait"),
+        "usage": ("cli.usage:usage", "show the stored bytes by organisation and name"),
         "env": ("cli.environments:env", "list, install and remove the environments of jobs"),
         "service": ("cli.stack:service", "run a registry as a service of this machine"),
         "backup": ("cli.backup:backup", "copy a registry of this machine to a folder"),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
@@ -133,6 +133,44 @@ class Governance(Queries):
             confirm: The asset's UUID, because an erasure can't be undone.
         """
         return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm))
+
+    def prune(
+        self,
+        name: str,
+        *,
+        keep: int | None = None,
+        older_than: float | None = None,
+        confirm: Sequence[str] | None = None,
+    ) -> api.Pruned:
+        """Show which old versions of a name can be erased. With `confirm`, erase them and their translations.
+
+        Versions with an alias, sources of other assets, and the newest usable version always stay.
+
+        Args:
+            name: `org/name`, or a name in your profile's organisation.
+            keep: The number of newest usable versions to keep.
+            older_than: Erase only versions that are older than this many seconds.
+            confirm: The UUIDs of the `versions` of an earlier answer. Those that are needed by now are kept.
+        """
+        if "/" not in name and self.profile.organisation:
+            name = f"{self.profile.organisation}/{name}"
+
+        def send(ids: list[str] | None) -> api.Pruned:
+            return self._govern(name, "prune", api.Pruned, api.Prune(keep=keep, older_than=older_than, confirm=ids))
+
+        if not confirm:
+            return send(None)
+        answers = [send(list(confirm[at : at + api.MAX_PRUNED])) for at in range(0, len(confirm), api.MAX_PRUNED)]
+        versions = [one for answer in answers for one in answer.versions]
+        return api.Pruned(erased=True, versions=versions, kept=answers[-1].kept, bytes=sum(a.bytes for a in answers))
+
+    def usage(self, *, organisation: str | None = None) -> api.Usage:
+        """The stored bytes and the quota of the organisations in which you can publish, with the bytes of each name.
+
+        Args:
+            organisation: Only this organisation.
+        """
+        return self._endpoint.call("GET", "catalogue", "/usage", api.Usage, query={"organisation": organisation})
 
     def audit(
         self, *, organisation: str | None = None, asset: str | None = None, cursor: str | None = None

@@ -108,15 +108,26 @@ def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed
         asset = locked(connection, caller, reference, ports.clock.now())
         if body.confirm != asset.id:
             raise Invalid(f"erasing can't be undone: set confirm to the asset's UUID, {asset.id}")
-        if not _erase(connection, ports, caller, asset):
-            raise Conflict(f"{reference} is {asset.state}: erase it when it is finished")
-        translations = translations_of(connection, asset.id)
-        for translation in translations:
-            follow(connection, ports, translation, asset)
-    finish_erasing(ports, asset.id)
+        translations = begin_erasure(connection, ports, caller, asset)
+    end_erasure(ports, caller, asset.id, translations)
+    return impact(ports, caller, asset.id)
+
+
+def begin_erasure(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset) -> list[Asset]:
+    """Mark a locked asset as erased, and return its translations. Raises Conflict if it is not finished."""
+    if not _erase(connection, ports, caller, asset):
+        raise Conflict(f"{asset.id} is {asset.state}: erase it when it is finished")
+    translations = translations_of(connection, asset.id)
+    for translation in translations:
+        follow(connection, ports, translation, asset)
+    return translations
+
+
+def end_erasure(ports: Ports, caller: Caller, asset: str, translations: list[Asset]) -> None:
+    """Delete the files of an asset, and erase its translations, after `begin_erasure` was committed."""
+    finish_erasing(ports, asset)
     for translation in translations:
         erase_translation(ports, translation.id, caller)
-    return impact(ports, caller, asset.id)
 
 
 def erase_translation(ports: Ports, translation: str, caller: Caller = REGISTRY) -> None:

@@ -1,0 +1,137 @@
+"""Pruning erases old versions, but none that somebody needs."""
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets
+from polyshare.domain.assets import Kind
+from polyshare.errors import Erased, Forbidden, Invalid, NotFound
+from polyshare.operations.reading.status import status
+from polyshare.operations.storage.usage import operator_usage
+from tests.support.world import ADMIN, ALICE, BOB, CAROL, World
+
+SKLEARN = {"framework": "scikit-learn"}
+
+
+@pytest.fixture
+def world(database):
+    return World(settings={"database": database})
+
+
+def add(world, count, caller=ALICE, **more):
+    """Versions with 100 bytes in common, and 10 of their own."""
+    files = ({"same": bytes(100), "own": world.ports.random.bytes(10)} for _ in range(count))
+    return [world.dataset(one, caller, name="data", **more).id for one in files]
+
+
+def prune(world, caller=ALICE, name="data", **body):
+    return world.govern("prune", f"acme%2F{name}", body, caller)
+
+
+def numbers(found):
+    return [one.version for one in found.versions]
+
+
+def reasons(found):
+    return {one.version: one.reason for one in found.kept}
+
+
+def stored(world):
+    return operator_usage(world.ports, "acme").organisations[0].bytes
+
+
+def test_plan_changes_nothing_and_its_confirmation_can_be_repeated(world):
+    ids = add(world, 4)
+    plan = prune(world, keep=2)
+    assert (numbers(plan), plan.bytes, plan.erased, stored(world)) == ([1, 2], 20, False, 140)
+    for _ in range(2):
+        assert numbers(prune(world, keep=2, confirm=ids)) == [1, 2]
+    assert (stored(world), numbers(prune(world, keep=2))) == (120, [])
+
+
+def test_age_never_takes_the_newest_usable_version(world):
+    ids = add(world, 4)
+    world.govern("revoke", ids[3], {"reason": "wrong"})
+    world.clock.time += 1000
+    assert numbers(prune(world, older_than=2000)) == []
+    assert reasons(prune(world, older_than=500)) == {3: "newest usable version for its organisation"}
+    assert numbers(prune(world, older_than=500, keep=2)) == [1]
+
+
+def test_private_drafts_replace_no_version_that_others_use(world):
+    add(world, 2, visibility="public")
+    add(world, 2, visibility="organisation")
+    shared, *_ = add(world, 3, visibility="private")
+    world.govern("share", shared, {"organisation": "other"})
+    assert reasons(prune(world, keep=1)) == {
+        2: "newest usable public version",
+        4: "newest usable version for its organisation",
+        5: "newest usable version for the organisation other",
+        7: "among the newest",
+    }
+
+
+def test_versions_of_colleagues_are_left_to_admins(world):
+    hidden = add(world, 1, BOB, visibility="private") + add(world, 1, BOB, visibility="organisation")
+    mine = add(world, 2, visibility="organisation")
+    hidden += add(world, 1, BOB, visibility="private")
+    assert numbers(prune(world, ADMIN, keep=1)) == [1, 2, 3]
+    done = prune(world, keep=1, confirm=hidden + mine)
+    assert (numbers(done), reasons(done)) == ([3], {2: "registered by somebody else", 4: "among the newest"})
+    with pytest.raises(NotFound):
+        prune(world, CAROL, keep=1)
+    world.govern("visibility", mine[1], {"visibility": "public"})
+    with pytest.raises(Forbidden):
+        prune(world, CAROL, keep=1)
+
+
+def test_alias_or_descendant_that_appears_after_the_plan_keeps_its_version(world):
+    ids = add(world, 4)
+    confirm = [one.id for one in prune(world, keep=1).versions]
+    world.govern("alias", ids[0], {"alias": "live"})
+    world.model(ids[1], BOB, visibility="private")
+    add(world, 1)
+    assert reasons(prune(world, keep=1, confirm=confirm)) == {
+        1: "has the alias live", 2: "source of another asset", 4: "not confirmed", 5: "among the newest"
+    }  # fmt: skip
+
+
+def test_no_asset_is_registered_on_a_source_that_is_pruned_at_the_same_time(world):
+    def derive(source):
+        with suppress(Erased):
+            return world.imported(trained_on=[source])
+
+    with ThreadPoolExecutor(2) as pool:
+        for source in add(world, 8)[:-1]:
+            derived, pruned = pool.submit(derive, source), pool.submit(prune, world, keep=1, confirm=[source])
+            assert bool(derived.result()) != bool(pruned.result().versions)
+
+
+def test_models_go_with_their_translations_unless_these_are_sources(world):
+    dataset = world.dataset().id
+    models = [world.model(dataset, name="net", parameters={**SKLEARN, "n": n}).id for n in range(3)]
+    world.settle()
+    translations = [status(world.ports, ALICE, model).translation for model in models]
+    world.model(None, inputs={"base": translations[1]})
+    models += [world.model(dataset, name="net").id for _ in range(2)]
+    world.govern("cancel", models[4], {})
+    before = stored(world)
+    done = prune(world, name="net", older_than=0, confirm=models)
+    assert reasons(done) == {
+        2: "its translation is the source of another asset",
+        3: "newest usable version for its organisation",
+        4: "not finished",
+    }
+    erased = sa.select(assets.c.id).where(assets.c.kind == Kind.TRANSLATION, assets.c.erased.is_not(None))
+    assert ([row.id for row in world.rows(erased)], done.bytes) == (translations[:1], before - stored(world))
+
+
+@pytest.mark.parametrize(("name", "body"), [("data@1", {"keep": 1}), ("data", {}), ("data", {"keep": 0})])
+def test_unclear_requests_are_refused(name, body):
+    world = World()
+    add(world, 2)
+    with pytest.raises(Invalid):
+        prune(world, name=name, **body)
