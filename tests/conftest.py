@@ -40,9 +40,11 @@ hypothesis.settings.load_profile("seeded")
 def stack(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
     """A running stack, shared by all tests that do not stop it.
 
-    Its erasures don't settle: their purge would stop the store during another test, 20 minutes later.
+    Its erasures don't settle: their purge would stop the store during another test, 20 minutes later. Failed sign-ins
+    are not limited, because generated requests have many.
     """
-    machine = Machine(tmp_path_factory.mktemp("stack"), POLYSHARE_HUNG_SECONDS="86400")
+    settings = {"POLYSHARE_HUNG_SECONDS": "86400", "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0"}
+    machine = Machine(tmp_path_factory.mktemp("stack"), **settings)
     try:
         machine.up()
         yield machine

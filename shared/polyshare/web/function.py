@@ -142,7 +142,7 @@ class Function:
         if method in routes:
             log.route = routes[method].path
             log.add_parameters(parameters)
-            with limit_failed_sign_ins(_ports_of(request), request):
+            with limit_failed_sign_ins(_ports_of(request), request, routes[method]):
                 return await self._call(routes[method], request, headers, parameters)
         methods = {*routes, "OPTIONS", *(["HEAD"] if "GET" in routes else [])}
         if path == "/" and self.on_event is not None:

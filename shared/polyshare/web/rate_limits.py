@@ -12,6 +12,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.errors import TooManyRequests, Unauthenticated
 from polyshare.web.request_counter import WINDOW_SECONDS
+from polyshare.web.route import Route
 
 
 class NoToken(Unauthenticated):
@@ -33,16 +34,17 @@ def limit_requests(world: Ports, request: Request, caller: Caller) -> None:
 
 
 @contextmanager
-def limit_failed_sign_ins(world: Ports, request: Request) -> Iterator[None]:
+def limit_failed_sign_ins(world: Ports, request: Request, route: Route) -> Iterator[None]:
     """Count an Unauthenticated for the request's address, and raise TooManyRequests instead above the limit.
 
-    Valid credentials always pass, because many people can share an address.
+    Valid credentials always pass, because many people can share an address. A job always gets its 401, which tells
+    it to stop.
     """
     try:
         yield
-    except NoToken:
-        raise
     except Unauthenticated as error:
+        if isinstance(error, NoToken) or route.auth == "job":
+            raise
         most = world.settings.failed_sign_in_limit
         if most and (wait := world.count_request(f"sign-in {_address(world, request)}", most)):
             message = f"more than {most} failed sign-ins from your address in {WINDOW_SECONDS} seconds"

@@ -70,5 +70,6 @@ def test_jobs_events_and_probes_are_not_limited(http):
     (job,) = http.world.runner.queue.values()
     for _ in range(5):
         assert http.call("complete_job", "POST", f"/{job.id}/start", {"attempt": 1}, token=job.token).status == 200
+        assert http.call("complete_job", "POST", f"/{job.id}/start", {"attempt": 1}, token="replaced").status == 401
         assert http.event("sweep", Event(SWEEP_DUE, "1")).status == 204
         assert statuses(http, 1, "/healthz", caller=None) == [200]
