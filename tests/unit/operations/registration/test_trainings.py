@@ -165,7 +165,8 @@ def test_organisations_take_turns_in_the_queue(world: World) -> None:
     assert status(world.ports, CAROL, other.id).position == 2
 
 
-def test_running_jobs_have_used_their_organisations_turn(world: World) -> None:
+def test_running_jobs_have_used_their_organisations_turn(database: str) -> None:
+    world = World(settings={"database": database})
     running, waiting = (world.model(world.dataset().id) for _ in range(2))
     other = world.model(world.dataset(caller=CAROL).id, CAROL)
     world.drop("third/dropped/", {"a.csv": b"1"})
