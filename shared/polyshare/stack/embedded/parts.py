@@ -49,6 +49,7 @@ _CHOICES = (  # settings of the environment
     "sts_endpoint",
     "hosts",
     "webhook_destinations",
+    "registries",
     "sweep_seconds",
     "hung_seconds",
     "url_seconds",
