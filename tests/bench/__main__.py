@@ -30,6 +30,7 @@ BENCHES = (
     "path",
     "pages",
     "proofs",
+    "check",
     "translation",
     "pretrained",
     "tables",

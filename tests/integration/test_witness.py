@@ -13,7 +13,7 @@ import httpx
 import pytest
 
 from polyshare.errors import Undecided
-from polyshare.ledger.embedded.log import HeaderLog, Witness
+from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
 from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
@@ -94,6 +94,9 @@ def test_witness_signs_a_growing_log_and_refuses_a_rewritten_one(start: Start, t
     rewritten = HeaderLog(tmp_path / "rewritten")
     for number in range(15):
         assert signers(rewritten, b"another header %d" % number, witness) == []
+    assert rewritten.ask_witnesses() == [(witness, Standing.AHEAD)]
+    rewritten.replace(1_800_000_000)
+    assert rewritten.ask_witnesses() == [(witness, Standing.UNKNOWN)]
     assert signers(log, b"header 10", witness) == ["witness.example/w1"]
 
 

@@ -322,6 +322,19 @@ def test_replacing_every_stateful_pod_loses_nothing(user: User, figures: Figures
     assert (user.home / "fetched-acme-last/last.bin").read_bytes() == data
 
 
+def test_check_finds_no_damage_from_outside_and_inside(user: User) -> None:
+    with user.client() as client:
+        asset = client.add_dataset(small(user.home / "checked" / "a.bin"), name="checked").id
+        wait(lambda: client.status(asset).anchored, 120)
+    given = {name: os.environ[name] for name in ("KUBECONFIG", "PATH")}
+    outside = json.loads(user.polyshare("check", "--cluster", "--namespace", NAMESPACE, "--json", environ=given).stdout)
+    assert outside["objects"] > 0
+    pod = get("-n", NAMESPACE, "pods", "-l", "serving.knative.dev/service=anchor")["items"][0]["metadata"]["name"]
+    command = "python", "-m", "polyshare.cli", "check", "--json"
+    inside = json.loads(kubectl("-n", NAMESPACE, "exec", pod, "-c", "function", "--", *command))
+    assert (inside["damage"], inside["objects"]) == ([], outside["objects"])
+
+
 def test_the_address_takes_a_renewed_certificate(user: User, deployment: Deployment) -> None:
     deployment.renew_certificate()
 

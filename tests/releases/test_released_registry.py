@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -25,7 +26,11 @@ pytestmark = pytest.mark.slow
 PROGRAMS = Path(__file__).with_name("programs")
 TRAIN = ("model", "add", "--dataset", "local/digits", "--image", "uv:sklearn", "--no-translate")
 FOREST = ("--param", "estimator=random_forest", "--param", "n_estimators=2")
-CASES = [(number, database) for number in releases.RELEASES if number > 1 for database in ("sqlite", "postgresql")]
+CASES = [
+    *((number, "sqlite") for number in releases.RELEASES if number > 1),
+    (2, "postgresql"),  # passes through all migrations
+    *(pytest.param((number, "postgresql"), marks=pytest.mark.exhaustive) for number in releases.RELEASES if number > 2),
+]
 
 
 @dataclass(frozen=True)
@@ -121,6 +126,7 @@ def test_answers_are_unchanged(registry: Registry) -> None:
 
 def test_assets_have_their_files_and_verify(registry: Registry, tmp_path: Path) -> None:
     check_assets(registry.new, registry.new.home / "fetched", tmp_path)
+    assert registry.new.json("check")["damage"] == []
     with registry.new.client() as client:
         assert len(client.checked_document("local/forest@production").attestations) == 1
 
@@ -200,3 +206,16 @@ def test_old_backup_is_restored(embedded: Registry, tmp_path: Path, monkeypatch:
         check_assets(restored, embedded.new.home / "fetched", tmp_path / "fetched")
     finally:
         restored.clean()
+
+
+def test_old_backup_names_its_damage_and_the_next_backup_mends_it(embedded: Registry, tmp_path: Path) -> None:
+    backup = Path(shutil.copytree(embedded.new.home / "backup", tmp_path / "backup"))
+    digits, shared = (embedded.new.json("status", f"local/{name}@1")["id"] for name in ("digits", "shared"))
+    shutil.rmtree(backup / "objects/blobs/local" / digits)
+    shutil.rmtree(backup / "objects/journal" / shared)
+    refusal = embedded.new.polyshare("restore", str(backup), "--data", str(tmp_path / "data"), expect=1).stderr
+    assert re.search(r"local/digits@1: \S+ is missing", refusal)
+    assert "local/shared@1: the journal lacks it" in refusal
+    embedded.new.polyshare("backup", str(backup))
+    assert embedded.new.json("check", str(backup))["damage"] == []
+    assert not (backup / "registry").exists()

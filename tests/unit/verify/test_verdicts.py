@@ -13,16 +13,18 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from polyshare.api import AssetDocument, Relative, RelativeResult
+from polyshare.api import AssetDocument, LogProof, Relative, RelativeResult
 from polyshare.domain.assets import Kind
 from polyshare.domain.listing import Listing
+from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.record import COMPLETED, FAILED, trust_root, trust_root_document
-from polyshare.ports import Result
+from polyshare.ports import Log, Result
 from polyshare.verify import verify
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.versions import outcome_nodes
 from tests.support.attacks import Case, case
 from tests.support.proven_world import World
+from tests.support.vectors import FOLDER, Vector
 from tests.support.verdicts import in_javascript, judge
 
 REFUTED = "1 NOT VERIFIED: a claim is refuted"
@@ -176,3 +178,25 @@ def test_duplicate_keys_are_refused(tmp_path: Path, key: str, before: str, code:
     (tmp_path / "polyshare.json").write_text(text)
     assert verify(tmp_path, trust_root(found.trust)).exit_code == code
     assert in_javascript([dataclasses.asdict(found) | {"document": text}])[0]["exitCode"] == code
+
+
+def test_trust_root_covers_earlier_logs_of_its_key_and_no_later_one(tmp_path: Path) -> None:
+    vector = Vector.read(FOLDER / "log.json")
+    log, document = HeaderLog(tmp_path / "log"), vector.documents[0]
+
+    def vouched(proof: LogProof, key: str) -> tuple[int, str | None]:
+        root = dataclasses.replace(vector.trust_root, finality=Log(key))
+        logged = replace(document, proof=replace(document.proof, log=proof))
+        found = Case(trust_root_document(root), msgspec.to_builtins(logged), dict(vector.files[0]))
+        report = judge(found, Path(tempfile.mkdtemp(dir=tmp_path)))
+        (answer,) = in_javascript([dataclasses.asdict(found)])
+        assert (answer["exitCode"], answer["vouched"]) == (report.exit_code, report.vouched)
+        return report.exit_code, report.vouched
+
+    old_proof, old_key = log.prove(document.proof.block.header), log.key.text
+    log.replace(1_800_000_000)
+    new_proof, new_key = log.prove(document.proof.block.header), log.key.text
+    assert vouched(new_proof, new_key) == (0, "the operator's key alone")
+    assert vouched(old_proof, new_key) == (0, "the operator's key alone, in a log that was replaced since")
+    assert vouched(new_proof, old_key) == (2, None)
+    assert vouched(old_proof, HeaderLog(tmp_path / "other").key.log_since(1_800_000_000).text) == (1, None)
