@@ -69,6 +69,15 @@ def test_processes_fetch_into_one_folder(machine, client, tmp_path):
     assert client.verify(tmp_path / "shared-4").verdict == "verified"
 
 
+def test_a_later_block_is_no_reason_to_write(client, tmp_path):
+    (first,) = versions(client, tmp_path, "current", {"a": "1"})
+    before = client.fetch(first, tmp_path / "out")
+    changed = before.folder.stat().st_ctime_ns
+    client.checked_document(versions(client, tmp_path, "unrelated", {"a": "2"})[0])
+    assert client.fetch(first, before.folder).document.proof != before.document.proof
+    assert before.folder.stat().st_ctime_ns == changed
+
+
 def test_a_file_system_without_locks_works(client, tmp_path, monkeypatch):
     def refuse(*_):
         raise OSError(errno.ENOLCK, "no locks")

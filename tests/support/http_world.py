@@ -58,18 +58,19 @@ class Reply:
 class HttpWorld:
     """Every function as a separate ASGI application, with shared fakes and a database file."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, seed: object = 0) -> None:
         self.key = ECKey.generate_key("P-256", {"kid": "first"})
         jwks, token = folder / "jwks.json", folder / "event.token"
         jwks.write_text(json.dumps(KeySet([self.key]).as_dict(private=False)))
         token.write_text(EVENT_TOKEN + "\n")
         self.world = World(
+            seed,
             settings={
                 "database": f"sqlite:///{folder / 'catalogue.db'}",
                 "event_token_file": str(token),
                 "jwt_issuer": ISSUER,
                 "jwks_file": str(jwks),
-            }
+            },
         )
         self.store, self.ledger, self.clock = self.world.store, self.world.ledger, self.world.clock
         self.use(

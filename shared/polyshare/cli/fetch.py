@@ -23,7 +23,7 @@ from polyshare.cli.output import Output, echo, following, style, with_json
 @click.option(
     "--part", type=click.Choice(["main", "source", "report"]), default="main", show_default=True, help="Which files."
 )
-@click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset.")
+@click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset, and name them.")
 @with_json
 def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, part: str, force: bool) -> None:
     """Download and verify an asset's files, or only some: files, folders, or patterns such as '*.csv'.
@@ -41,6 +41,7 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
         "bytes": fetched.bytes,
         "kept": fetched.kept,
         "removed": fetched.removed,
+        "replaced": fetched.replaced,
         "asset": document,
         "revoked_sources": fetched.revoked_sources,
     }
@@ -50,6 +51,8 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
         kept += f", {fetched.removed} of another version removed" if fetched.removed else ""
         count = f"{fetched.files} file{'s' * (fetched.files != 1)}"
         echo(f"{style('fetched', fg='green', bold=True)} {count}, {fetched.bytes:,} bytes{kept}: {folder}/")
+        for path in fetched.replaced:
+            echo(f"{style('replaced', fg='yellow')} {path}")
         print_document(document)
         if fetched.revoked_sources:
             echo(style(f"warning: REVOKED sources: {', '.join(fetched.revoked_sources)}", fg="yellow"), err=True)

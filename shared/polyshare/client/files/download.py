@@ -1,4 +1,4 @@
-"""Download an asset's files in parallel. Each part is verified as it streams; complete files move into place.
+"""Download an asset's files in parallel. Each part is verified as it streams.
 
 A resumed download hashes the parts of its incomplete files and keeps valid ones. So does one that replaces a file.
 """
@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import hashlib
 import os
-import secrets
 import tempfile
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from functools import partial
 from itertools import groupby
 from pathlib import Path
@@ -22,8 +21,9 @@ from polyshare.client.files.cache import Cache
 from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.domain.hashing import part_range
 from polyshare.domain.listing import Contents, Listed, Listing
-from polyshare.domain.manifest import LIST, Entry, pack_path
+from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Mismatch, Unavailable
+from polyshare.transport.hashing import OnBytes, read_small
 from polyshare.transport.packs import runs
 from polyshare.transport.progress import Progress
 from polyshare.transport.transfer import Expired, expected_parts, get_part
@@ -71,79 +71,127 @@ def ask_urls(endpoint: Endpoint, asset: str, paths: list[str], part: str = "main
     return answer.urls
 
 
-class Download:
-    """Files of one part of an asset, to a folder whose subfolders exist. Incomplete ones are in `partial`."""
+Pack = tuple[str, list[Listed]]  # its path, and some or all of its files
 
-    def __init__(
-        self, endpoint: Endpoint, asset: str, part: str, folder: Path, partial: Path, progress: Progress
-    ) -> None:
-        self.endpoint, self.asset, self.part, self.folder, self.progress = endpoint, asset, part, folder, progress
-        self.partial = partial
-        self.unpacking = threading.Semaphore(3)  # more threads would only wait for each other
 
-    def run(self, wanted: Sequence[Listed]) -> None:
-        self.progress.begin("fetching", sum(file.size for file in wanted))
-        alone = [file.entry for file in wanted if file.pack is None]
-        by_pack = groupby((file for file in wanted if file.pack is not None), lambda file: file.pack or 0)
-        packs = ((pack_path(number), list(files)) for number, files in by_pack)
-        with Transfers(self.endpoint.connections) as transfers:
-            for some in batches(packs, _weigh, max_items=_MAX_URLS, max_weight=_AT_ONCE):
-                transfers.submit(partial(self.unpack, some))
-                transfers.drain(2 * STREAMS)
-            for batch in batches(alone, lambda entry: entry.size, max_items=_MAX_URLS, max_weight=_MAX_BYTES):
-                for entry, signed in zip(batch, self.ask([entry.path for entry in batch]), strict=True):
-                    file = _File(self, entry, self.folder / entry.path, signed)
-                    for part in range(1, entry.digest.parts + 1):
-                        transfers.submit(file.download(part))
-                transfers.drain(2 * STREAMS)
-        self.progress.end()
+class Remote:
+    """The stored objects of one part of an asset."""
 
-    def unpack(self, packs: Sequence[tuple[str, list[Listed]]]) -> None:
-        """Download some or all files of each pack."""
-        temporary = f"{self.partial}/pack-{secrets.token_hex(8)}"
-        with tempfile.TemporaryFile(dir=self.partial, buffering=0) as target:
-            for (pack, files), signed in zip(packs, self.ask([pack for pack, _ in packs]), strict=True):
-                for start, length, run in runs((file.offset, file.size, file) for file in files):
-                    if length:  # HTTP has no empty ranges
-                        self.receive(target, pack, signed, start, length)
-                    with self.unpacking:
-                        for position, file in run:
-                            target.seek(position)
-                            data = target.read(file.size)
-                            if hashlib.sha256(data).hexdigest() != file.sha256:
-                                raise Mismatch(f"the store sent wrong bytes for {file.path}")
-                            _write_small(temporary, data)
-                            os.replace(temporary, f"{self.folder}/{file.path}")
-                            self.progress.advance(file.size)
-
-    def receive(self, target: BinaryIO, pack: str, signed: DownloadUrl, start: int, length: int) -> None:
-        """Download a range of a pack to the beginning of `target`."""
-        for attempt in range(3):
-            try:
-                connections, headers = self.endpoint.connections, signed.headers
-                get_part(connections, signed.url, headers, target, length, 1, None, pack, offset=start)
-                return
-            except Expired:
-                if attempt == 2:
-                    raise
-                (signed,) = self.ask([pack])
+    def __init__(self, endpoint: Endpoint, asset: str, part: str = "main") -> None:
+        self.endpoint, self.asset, self.part = endpoint, asset, part
+        self._unpacking = threading.Semaphore(3)  # more threads would only wait for each other
 
     def ask(self, paths: list[str]) -> list[DownloadUrl]:
         return ask_urls(self.endpoint, self.asset, paths, self.part)
 
+    def signed(self, files: Iterable[Listed]) -> Iterator[list[tuple[Listed, DownloadUrl]]]:
+        """The files with their URLs, in batches that can be transferred before the URLs expire."""
+        for batch in batches(files, lambda file: file.size, max_items=_MAX_URLS, max_weight=_MAX_BYTES):
+            yield list(zip(batch, self.ask([file.path for file in batch]), strict=True))
 
-def _weigh(pack: tuple[str, list[Listed]]) -> int:
+    def receive(
+        self,
+        path: str,
+        signed: DownloadUrl,
+        target: BinaryIO,
+        size: int,
+        number: int,
+        sha256: bytes | None,
+        on_bytes: OnBytes = lambda count: None,
+        offset: int = 0,
+    ) -> None:
+        """As `get_part`. An expired URL is renewed in place, for the other parts too."""
+        connections = self.endpoint.connections
+        for attempt in range(3):
+            try:
+                url, headers = signed.url, signed.headers
+                get_part(connections, url, headers, target, size, number, sha256, path, on_bytes, offset=offset)
+                return
+            except Expired:
+                if attempt == 2:
+                    raise
+                (renewed,) = self.ask([path])
+                signed.url, signed.headers = renewed.url, renewed.headers
+
+    def unpack(self, pack: Pack, signed: DownloadUrl, buffer: BinaryIO, take: Callable[[Listed, bytes], None]) -> None:
+        """Download files of a pack through a temporary file, and pass each to `take`, unchecked."""
+        path, files = pack
+        for start, length, run in runs((file.offset, file.size, file) for file in files):
+            if length:  # HTTP has no empty ranges
+                self.receive(path, signed, buffer, length, 1, None, offset=start)
+            with self._unpacking:
+                for position, file in run:
+                    buffer.seek(position)
+                    take(file, buffer.read(file.size))
+
+
+def pack_batches(files: Iterable[Listed]) -> Iterator[list[Pack]]:
+    """The packs of those files that are in one, in batches for one request for URLs."""
+    by_pack = groupby((file for file in files if file.pack is not None), lambda file: file.pack or 0)
+    packs = ((pack_path(number), list(members)) for number, members in by_pack)
+    return batches(packs, _weigh, max_items=_MAX_URLS, max_weight=_AT_ONCE)
+
+
+def staged(partial: Path, file: Listed) -> str:
+    """Where a file is downloaded to, and waits until all others are complete."""
+    name = hashlib.sha256(f"sha256:{file.sha256}/{file.size}/{file.path}".encode()).hexdigest()[:32]
+    return f"{partial}/{name}"
+
+
+class Download:
+    """Files to their `staged` places in `partial`. `folder` has the files that they will replace."""
+
+    def __init__(self, remote: Remote, folder: Path, partial: Path, progress: Progress) -> None:
+        self.remote, self.folder, self.partial, self.progress = remote, folder, partial, progress
+
+    def run(self, wanted: Sequence[Listed]) -> None:
+        if any(file.pack is not None for file in wanted):
+            begun = {f"{self.partial}/{name}" for name in os.listdir(self.partial)}
+            wanted = [file for file in wanted if not self._is_unpacked(file, begun)]
+        self.progress.begin("fetching", sum(file.size for file in wanted))
+        with Transfers(self.remote.endpoint.connections) as transfers:
+            for some in pack_batches(wanted):
+                transfers.submit(partial(self._unpack, some))
+                transfers.drain(2 * STREAMS)
+            for batch in self.remote.signed(file for file in wanted if file.pack is None):
+                for listed, signed in batch:
+                    file = _File(self, listed, signed)
+                    for part in range(1, listed.digest.parts + 1):
+                        transfers.submit(file.download(part))
+                transfers.drain(2 * STREAMS)
+        self.progress.end()
+
+    def _is_unpacked(self, file: Listed, begun: Set[str]) -> bool:
+        """Whether an interrupted download has left this file of a pack."""
+        if file.pack is None or (place := staged(self.partial, file)) not in begun or os.path.islink(place):
+            return False
+        data = read_small(place, file.size)
+        return data is not None and hashlib.sha256(data).hexdigest() == file.sha256
+
+    def _unpack(self, packs: Sequence[Pack]) -> None:
+        with tempfile.TemporaryFile(dir=self.partial, buffering=0) as buffer:
+            for pack, signed in zip(packs, self.remote.ask([path for path, _ in packs]), strict=True):
+                self.remote.unpack(pack, signed, buffer, self._write)
+
+    def _write(self, file: Listed, data: bytes) -> None:
+        if hashlib.sha256(data).hexdigest() != file.sha256:
+            raise Mismatch(f"the store sent wrong bytes for {file.path}")
+        _write_small(staged(self.partial, file), data)
+        self.progress.advance(file.size)
+
+
+def _weigh(pack: Pack) -> int:
     return sum(file.size for file in pack[1])
 
 
 class _File:
-    """A file being downloaded. Parts arrive in any order; the last one moves the file into place."""
+    """A file being downloaded. Parts arrive in any order."""
 
-    def __init__(self, fetch: Download, entry: Entry, target: Path, signed: DownloadUrl) -> None:
+    def __init__(self, fetch: Download, file: Listed, signed: DownloadUrl) -> None:
+        entry, target = file.entry, fetch.folder / file.path
         self.fetch, self.entry, self.target, self.signed = fetch, entry, target, signed
         self.expected = expected_parts(entry.digest, [bytes.fromhex(part) for part in signed.parts])
-        name = hashlib.sha256(f"{entry.digest}/{entry.size}/{entry.path}".encode()).hexdigest()[:32]
-        self.partial = fetch.partial / name
+        self.partial = Path(staged(fetch.partial, file))
         self.begun = self.partial.exists()
         self.replaces = entry.digest.parts > 1 and target.is_file()
         os.close(os.open(self.partial, _OPEN, 0o666))
@@ -161,13 +209,13 @@ class _File:
                 if (self.begun and _is_valid(file, self.entry.size, number, sha256)) or self.reuse(file, number):
                     self.fetch.progress.advance(part_range(self.entry.size, number)[1])
                 else:
-                    self.receive(file, number, sha256)
+                    path, size, advance = self.entry.path, self.entry.size, self.fetch.progress.advance
+                    self.fetch.remote.receive(path, self.signed, file, size, number, sha256, advance)
             if self.add(number):
                 if self.entry.digest.parts > 1 and self.whole.digest() != self.entry.digest.sha256:
                     self.partial.unlink()
                     raise Mismatch(f"{self.entry.path} does not have its registered SHA-256: tell its owner")
                 os.truncate(self.partial, self.entry.size)
-                self.partial.replace(self.target)
 
         return download
 
@@ -200,26 +248,6 @@ class _File:
                 with self.partial.open("rb", buffering=0) as file:
                     hash_part(file, self.entry.size, self.hashed + 1, self.whole)
             self.hashed += 1
-
-    def receive(self, file: BinaryIO, number: int, sha256: bytes) -> None:
-        for attempt in range(3):
-            try:
-                get_part(
-                    self.fetch.endpoint.connections,
-                    self.signed.url,
-                    self.signed.headers,
-                    file,
-                    self.entry.size,
-                    number,
-                    sha256,
-                    self.entry.path,
-                    self.fetch.progress.advance,
-                )
-                return
-            except Expired:
-                if attempt == 2:
-                    raise
-                self.signed = self.fetch.ask([self.entry.path])[0]
 
 
 def _is_valid(file: BinaryIO, size: int, number: int, sha256: bytes) -> bool:

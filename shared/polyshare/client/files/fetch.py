@@ -1,10 +1,14 @@
-"""Bring a folder to a version of an asset: download what it lacks, and remove what only another version had."""
+"""Bring a folder to a version of an asset, without destroying anything that the registry can't bring back.
+
+All changes are planned first. New files are downloaded beside the old ones, and move into place after a last check.
+"""
 
 from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -13,18 +17,26 @@ from polyshare.api import AssetDocument
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files import working_copy
 from polyshare.client.files.cache import Cache
-from polyshare.client.files.download import Download, open_listing
+from polyshare.client.files.download import Download, Remote, open_listing, staged
 from polyshare.client.files.lock import locked
-from polyshare.domain.listing import Listed, Listing, write
+from polyshare.client.files.supply import Supply
+from polyshare.client.files.survey import Found, has, survey
+from polyshare.client.files.update import Update
+from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.selection import few
-from polyshare.errors import Conflict, Erased, Invalid, Unavailable
+from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
+from polyshare.ports import TrustRoot
+from polyshare.transport.hashing import sha256_files
 from polyshare.transport.progress import Progress
-from polyshare.verify.document import content_of, files_of, only
+from polyshare.verify.document import DOCUMENT, PARTIAL, content_of, files_of, only
 
 
 @dataclass(frozen=True, slots=True)
 class Fetched:
-    """The files in the folder. `kept` of them existed before, and `removed` others were of another version."""
+    """The files in the folder. `kept` of them existed before, and `removed` others were of another version.
+
+    `replaced` has the paths that `force` overwrote, and whose content the registry can't bring back.
+    """
 
     folder: Path
     files: int
@@ -33,6 +45,7 @@ class Fetched:
     revoked_sources: tuple[str, ...] = ()  # such as "dataset acme/digits@1"
     document: AssetDocument | None = field(default=None, compare=False, repr=False)  # as checked against the ledger
     removed: int = 0
+    replaced: tuple[str, ...] = ()
 
 
 def fetch(
@@ -45,10 +58,12 @@ def fetch(
     force: bool,
     progress: Progress,
     cache: Cache | None = None,
+    trust_root: TrustRoot | None = None,
 ) -> Fetched:
     """Download an asset's files, or those at `paths`, and save its document beside them.
 
-    Raises Conflict before any change if it would overwrite the user's files, unless `force`.
+    Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`. If only
+    `force` is missing, the error's field `paths` has those files.
     """
     if document.erased:
         raise Erased(f"the files of {document.id} were erased; for its record, run polyshare show {document.id}")
@@ -56,41 +71,135 @@ def fetch(
         raise Conflict(_nothing(document, part))
     listing = open_listing(endpoint, document, part, cache)
     chosen = choose(listing, paths) if paths else None
+    job = _Fetch(endpoint, document, listing, folder, part, force, progress, cache, trust_root)
+    if fetched := job.without_writing(chosen):
+        return fetched
     with locked(folder, progress) as partial:
-        before, earlier = working_copy.read(folder), list[Listed]()
-        if part == "main" and before and working_copy.is_version(before, document):
-            earlier = working_copy.earlier_files(folder, before, document, partial)
-        elif not force:
-            working_copy.check_owner(folder, document)
+        return job.update(chosen, partial)
+
+
+@dataclass(slots=True)
+class _Fetch:
+    endpoint: Endpoint
+    document: AssetDocument
+    listing: Listing
+    folder: Path
+    part: str
+    force: bool
+    progress: Progress
+    cache: Cache | None
+    trust_root: TrustRoot | None
+    found: Mapping[str, Found] = field(default_factory=dict)  # the last survey, so that no file is read twice
+
+    def without_writing(self, chosen: set[str] | None) -> Fetched | None:
+        """The result if the folder is up to date. It takes no lock, because that is a write too."""
+        is_writable = os.access(self.folder, os.W_OK)
+        if not self.folder.is_dir() or (is_writable and os.path.lexists(self.folder / PARTIAL)):
+            return None
+        before = working_copy.read(self.folder)
+        is_fetched = before.id == self.document.id if before else self.part != "main"
+        if not is_fetched:
+            return None
+        has_news = self._document_to_save(chosen) is not None
+        if has_news and is_writable:
+            return None
+        wanted = self._wanted(chosen)
+        with suppress(FileNotFoundError, Mismatch):  # another fetch has begun
+            self.found = survey(self.folder, wanted, self.progress)
+        if not all(has(self.found, file) for file in wanted):
+            return None
+        if has_news:
+            self.progress.note(f"the files are up to date, but {DOCUMENT} is not: {self.folder} is read-only")
+        return Fetched(self.folder, len(wanted), sum(file.size for file in wanted), len(wanted))
+
+    def update(self, chosen: set[str] | None, partial: Path) -> Fetched:
+        earlier = working_copy.earlier_files(self.folder, self.document, partial) if self.part == "main" else []
+        old = [file for _, file in earlier]
         if chosen is not None:  # a folder never mixes versions
-            chosen |= {file.path for file in earlier if os.path.lexists(folder / file.path)}
-        files = [file for file in listing if chosen is None or file.path in chosen]
-        update = working_copy.Update.plan(folder, files, earlier, force, progress)
-        size = sum(file.size for file in files if file.path not in update.kept)
-        if size > (free := shutil.disk_usage(folder).free + _used(partial)):
-            raise Unavailable(f"{folder} needs {size:,} bytes but has {free:,} free: make room")
+            chosen = chosen | {file.path for file in old if os.path.lexists(self.folder / file.path)}
+        wanted, saved = self._wanted(chosen), self._document_to_save(chosen)
+        self.found = survey(self.folder, [*wanted, *old], self.progress, self.found)
+        supply = Supply(self.endpoint, earlier, self.found, wanted)
+
+        self._check_documents(saved, supply)
+        self._plan(self.found, wanted, supply.claimed())  # the refusals that need no transfer
+        supply.read_back(Remote(self.endpoint, self.document.id), self.progress)
+        planned = self._plan(self.found, wanted, supply.confirmed())
+        self._stage(planned, partial)
+
+        # The download can take hours, in which the user works on and owners erase versions.
+        expendable, replaced = supply.confirmed(), self._check_documents(saved, supply)
+        changing = {*planned.removed, *(file.path for file in planned.written)}
+        touched = [*planned.written, *(file for file in old if file.path in changing)]
+        update = self._plan(survey(self.folder, touched, self.progress), planned.written, expendable)
         if earlier:
-            with (partial / f"{working_copy.BEGUN}{document.id}").open("wb") as begun:
-                write(files, begun)
-        renamed = Cache(partial / "renamed")
-        update.remove(files, renamed.folder)
-        wanted = [file for file in files if file.path not in update.kept]
-        _make_folders(folder, wanted)
-        for copies in filter(None, (renamed, cache)):
-            if copies.folder.is_dir():
-                wanted = [file for file in wanted if not _copy(copies, file, folder, partial)]
-        Download(endpoint, document.id, part, folder, partial, progress).run(wanted)
-        if cache and cache.make_room(sum(file.size for file in wanted)):
-            for file in wanted:
-                with (folder / file.path).open("rb") as source:
-                    cache.add(file.sha256, source)
-        if part == "main":
-            proving = document if chosen is None else _proving(document, listing, chosen, before)
-            working_copy.save(folder, proving, listing, partial)
-    if update.edited:
-        progress.note(f"not in this version, but kept because you changed them: {few(update.edited)}")
-    size = sum(file.size for file in files)
-    return Fetched(folder, len(files), size, len(update.kept), removed=len(update.obsolete))
+            working_copy.begin(partial, self.document, wanted)
+        update.apply(lambda file: staged(partial, file))
+        if saved is not None:
+            working_copy.save(self.folder, saved, self.listing, partial)
+
+        obsolete = {file.path for file in old} - {file.path for file in wanted}
+        self._note_leftovers(obsolete.difference(update.removed), supply.claimed().keys() - expendable.keys())
+        size, kept = sum(file.size for file in wanted), len(wanted) - len(update.written)
+        replaced += update.replaced
+        return Fetched(self.folder, len(wanted), size, kept, removed=len(update.removed), replaced=tuple(replaced))
+
+    def _wanted(self, chosen: set[str] | None) -> list[Listed]:
+        return [file for file in self.listing if chosen is None or file.path in chosen]
+
+    def _plan(self, found: Mapping[str, Found], wanted: Sequence[Listed], expendable: Mapping[str, str]) -> Update:
+        return Update.plan(self.folder, found, wanted, expendable, self.force)
+
+    def _document_to_save(self, chosen: set[str] | None) -> AssetDocument | None:
+        """None if the folder needs none, or has it."""
+        if self.part != "main":
+            return None
+        document = self.document
+        if chosen is not None:
+            document = _proving(document, self.listing, chosen, working_copy.read(self.folder))
+        return None if working_copy.is_saved(self.folder, document, self.listing, self.trust_root) else document
+
+    def _check_documents(self, saved: AssetDocument | None, supply: Supply) -> list[str]:
+        """The folder's documents that `force` overwrites. Raises Conflict."""
+        if saved is not None:
+            return working_copy.overwritten_by_save(self.folder, saved, self.listing, supply.is_registered, self.force)
+        if not self.force:
+            working_copy.check_owner(self.folder, self.document)
+        return []
+
+    def _stage(self, update: Update, partial: Path) -> None:
+        """Put the new files into `partial`: from their former paths, the cache or the registry."""
+        size = sum(file.size for file in update.written)
+        if size > (free := shutil.disk_usage(self.folder).free + _used(partial)):
+            raise Unavailable(f"{self.folder} needs {size:,} bytes but has {free:,} free: make room")
+        local = {one.sha256: self.folder / path for path, one in self.found.items() if one.sha256}
+        missing = [file for file in update.written if not self._copy(file, local.get(file.sha256), partial)]
+        Download(Remote(self.endpoint, self.document.id, self.part), self.folder, partial, self.progress).run(missing)
+        if self.cache and self.cache.make_room(sum(file.size for file in missing)):
+            for file in missing:
+                with open(staged(partial, file), "rb") as source:
+                    self.cache.add(file.sha256, source)
+
+    def _copy(self, file: Listed, source: Path | None, partial: Path) -> bool:
+        """Stage a file from another one with its content, or from the cache. False if neither has it."""
+        if source is not None:
+            with suppress(FileNotFoundError):
+                place = shutil.copyfile(source, staged(partial, file))
+                if next(sha256_files([place])).hex() == file.sha256:
+                    return True
+        if not (self.cache and self.cache.has(file.sha256)):
+            return False
+        with open(staged(partial, file), "wb") as target:
+            return self.cache.copy(file.sha256, target)
+
+    def _note_leftovers(self, obsolete: set[str], last_copies: set[str]) -> None:
+        left = {path for path in obsolete if os.path.isfile(self.folder / path)}
+        for why, paths in (
+            ("you changed them", left - last_copies),
+            ("the registry can't bring them back", left & last_copies),
+        ):
+            if paths:
+                self.progress.note(f"not in this version, but kept because {why}: {few(sorted(paths))}")
 
 
 def choose(listing: Listing, wanted: Sequence[str]) -> set[str]:
@@ -102,7 +211,7 @@ def choose(listing: Listing, wanted: Sequence[str]) -> set[str]:
     chosen = {file.path for file in listing if any(matches(file.path, one) for one in wanted)}
     missing = [one for one in wanted if not any(matches(path, one) for path in chosen)]
     if missing:
-        raise Invalid(f"no file matches {', '.join(map(repr, missing[:10]))}")
+        raise Invalid(f"no file matches {few([repr(one) for one in missing])}")
     return chosen
 
 
@@ -115,26 +224,6 @@ def _proving(
         return document
     proven = {file.path for file in content.files} if content is not None else set()
     return only(document, listing, (chosen | proven).__contains__)
-
-
-def _copy(copies: Cache, file: Listed, folder: Path, partial: Path) -> bool:
-    """Take a file from local copies, if they have it."""
-    if not copies.has(file.sha256):
-        return False
-    temporary = partial / f"copy-{os.urandom(4).hex()}"
-    with temporary.open("wb") as target:
-        is_copied = copies.copy(file.sha256, target)
-    if is_copied:
-        temporary.replace(folder / file.path)
-    return is_copied
-
-
-def _make_folders(root: Path, files: Sequence[Listed]) -> None:
-    """Create the files' folders below root. Raises Conflict if a symbolic link leads out of it."""
-    for name in dict.fromkeys(file.path.rpartition("/")[0] for file in files):
-        if not (root / name).resolve().is_relative_to(root.resolve()):
-            raise Conflict(f"{root / name} is outside {root} because of a symbolic link: choose another folder (-o)")
-        (root / name).mkdir(parents=True, exist_ok=True)
 
 
 def _used(partial: Path) -> int:

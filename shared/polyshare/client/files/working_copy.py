@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import json
 import os
-import stat
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from itertools import zip_longest
 from pathlib import Path
 
 import msgspec
@@ -16,20 +15,22 @@ from polyshare.api import AssetDocument
 from polyshare.domain import decoding
 from polyshare.domain.listing import Listed, Listing, write
 from polyshare.domain.manifest import LIST
-from polyshare.domain.selection import few
 from polyshare.errors import Conflict, PolyshareError
-from polyshare.transport.hashing import sha256_files
-from polyshare.transport.progress import Progress, with_progress
-from polyshare.verify.document import DOCUMENT, PARTIAL, files_of, listed_files
+from polyshare.ledger.proofs.headers import Header
+from polyshare.ledger.record import SUCCESSOR
+from polyshare.ports import TrustRoot
+from polyshare.verify import LocalFiles, verify_document
+from polyshare.verify.document import DOCUMENT, files_of, listed_files
+from polyshare.verify.proof import ProvenState
 
-BEGUN = "begun-"  # in the folder of incomplete files: the list of a version whose download began
+_BEGUN = "begun-"  # in the folder of incomplete files: the list of a version whose files began to move into place
 
 
 def read(folder: Path) -> AssetDocument | None:
     """The folder's document, if it has a readable one."""
     try:
-        return decoding.decode((folder / DOCUMENT).read_bytes(), AssetDocument)
-    except (OSError, msgspec.MsgspecError, UnicodeError, RecursionError):
+        return decoding.decode(_document_bytes(folder), AssetDocument)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError):
         return None
 
 
@@ -43,14 +44,24 @@ def files(folder: Path, document: AssetDocument) -> Sequence[Listed]:
 def save(folder: Path, document: AssetDocument, listing: Listing, partial: Path) -> None:
     """Write the document, and the list of files if it needs one."""
     temporary = partial / f"document-{os.urandom(4).hex()}"
-    if any(file.path == LIST for file in files_of(document)):
+    if not _needs_list(document) and _needs_list(read(folder)):
+        (folder / LIST).unlink(missing_ok=True)
+    if _needs_list(document) and not _has_list(folder, listing):
         with temporary.open("wb") as target:
             write(listing, target)
         temporary.replace(folder / LIST)
-    else:
-        (folder / LIST).unlink(missing_ok=True)
     temporary.write_bytes(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
     temporary.replace(folder / DOCUMENT)
+
+
+def is_saved(folder: Path, document: AssetDocument, listing: Listing, trust_root: TrustRoot | None) -> bool:
+    """Whether the folder's document says all that this one says. A later block alone is no news."""
+    saved = read(folder)
+    if saved is None or _without_proof(saved) != _without_proof(document):
+        return False
+    if _needs_list(document) and not _has_list(folder, listing):
+        return False
+    return document.proof in (None, saved.proof) or _findings(saved, trust_root) == _findings(document, trust_root)
 
 
 def is_version(one: AssetDocument | None, other: AssetDocument) -> bool:
@@ -59,116 +70,103 @@ def is_version(one: AssetDocument | None, other: AssetDocument) -> bool:
 
 
 def check_owner(folder: Path, document: AssetDocument) -> None:
-    """Raises Conflict if the folder has another asset, also in the format of an earlier release."""
-    try:
-        other = json.loads((folder / DOCUMENT).read_bytes())["id"]
-    except (OSError, ValueError, KeyError, TypeError):
-        return
-    if other != document.id:
-        raise Conflict(f"{folder} contains asset {other}: choose another folder (-o), or overwrite it (--force)")
+    """Raises Conflict if the folder has another asset."""
+    if (other := _asset_of(folder)) not in (None, document.id):
+        raise Conflict(_advice(f"{folder} contains asset {other}"), paths=[DOCUMENT])
 
 
-def earlier_files(folder: Path, before: AssetDocument, document: AssetDocument, partial: Path) -> list[Listed]:
-    """The files of other versions that the folder can have: those of its document, and of interrupted updates."""
-    found = list(files(folder, before)) if before.id != document.id else []
-    for path in partial.glob(f"{BEGUN}*"):
-        with suppress(PolyshareError), path.open("rb") as file:
-            found += Listing.read(file)
-    return found
+def overwritten_by_save(
+    folder: Path, document: AssetDocument, listing: Listing, is_registered: Callable[[str], bool], force: bool
+) -> list[str]:
+    """The files that `save` would overwrite, although the registry can't bring them back.
 
-
-@dataclass(slots=True)
-class Update:
-    """What a fetch does to the files that are in a folder."""
-
-    folder: Path
-    kept: set[str] = field(default_factory=set)  # they are right already
-    obsolete: dict[str, str] = field(default_factory=dict)  # SHA-256 by path: unchanged files of another version
-    edited: list[str] = field(default_factory=list)  # changed files of another version, which stay
-    displaced: list[Path] = field(default_factory=list)  # folders at the paths of files
-
-    @classmethod
-    def plan(
-        cls, folder: Path, wanted: Sequence[Listed], earlier: Sequence[Listed], force: bool, progress: Progress
-    ) -> Update:
-        """Raises Conflict if the user's own files are in the way. With `force`, those at wanted paths are not."""
-        if all(entry.name == PARTIAL for entry in folder.iterdir()):
-            return cls(folder)
-        found = _hash_existing(folder, [*wanted, *earlier], progress)
-        fetched = {(file.path.casefold(), file.sha256) for file in earlier}  # some systems ignore case
-        update = cls(folder, {file.path for file in wanted if found.get(file.path) == file.sha256})
-        for path in sorted({file.path for file in earlier} - {file.path for file in wanted}):
-            if (path.casefold(), found.get(path)) in fetched and _is_inside(folder, path):
-                update.obsolete[path] = found[path]
-            elif path in found:
-                update.edited.append(path)
-        new = [file.path for file in wanted if file.path not in update.kept]
-        update.displaced = [folder / path for path in new if _is_folder(f"{folder}/{path}")]
-        if blocking := update._blocking(new):
-            raise Conflict(f"your files are where the asset has a folder or a file: move {few(blocking)} from {folder}")
-        other = [path for path in new if path in found and (path.casefold(), found[path]) not in fetched]
-        if other and not force:
-            raise Conflict(
-                f"{folder} has different files at {few(other)}: choose another folder (-o), or overwrite them (--force)"
+    Raises Conflict if there are any, unless `force`.
+    """
+    before, problems = read(folder), dict[str, str]()
+    if os.path.lexists(folder / DOCUMENT):
+        asset = _asset_of(folder)
+        if asset is None or (folder / DOCUMENT).is_symlink():
+            problems[DOCUMENT] = f"{folder / DOCUMENT} is a symbolic link, or not the document of an asset"
+        elif asset != document.id and not is_version(before, document):
+            problems[DOCUMENT] = f"{folder} contains asset {asset}"
+        elif asset != document.id and not is_registered(asset):
+            problems[DOCUMENT] = (
+                f"{folder} may be the only copy of asset {asset}, which this registry doesn't have or doesn't show you"
             )
-        return update
-
-    def remove(self, wanted: Sequence[Listed], spare: Path) -> None:
-        """Remove the obsolete files and their empty folders. Those that were only renamed go to `spare`, by SHA-256."""
-        needed = {file.sha256 for file in wanted if file.path not in self.kept} if self.obsolete else ()
-        for path, sha256 in self.obsolete.items():
-            with suppress(FileNotFoundError):
-                if sha256 in needed:
-                    spare.mkdir(exist_ok=True)
-                    (self.folder / path).replace(spare / sha256)
-                else:
-                    (self.folder / path).unlink()
-        empty = {Path(below) for place in self.displaced for below, _, _ in os.walk(place)}
-        for place in sorted(empty | {self.folder / above for above in _folders(self.obsolete)}, reverse=True):
-            with suppress(OSError):
-                place.rmdir()
-        if self.obsolete:  # where case is ignored, a kept file can be an obsolete one
-            self.kept = {path for path in self.kept if os.path.lexists(f"{self.folder}/{path}")}
-
-    def _blocking(self, paths: Sequence[str]) -> list[str]:
-        """The user's files where these paths need a folder, or below one of them."""
-        found = [above for above in _folders(paths) if os.path.isfile(f"{self.folder}/{above}")]
-        below = (one for place in self.displaced for one in place.rglob("*") if not _is_folder(one))
-        found += (one.relative_to(self.folder).as_posix() for one in below)
-        return sorted(path for path in found if path not in self.obsolete)
+    if _needs_list(document) and os.path.lexists(folder / LIST) and not _has_list(folder, listing):
+        is_fetched = _needs_list(before) and not (folder / LIST).is_symlink()
+        if not is_fetched:
+            problems[LIST] = f"{folder / LIST} is a symbolic link, or the list of another asset"
+    for name, problem in problems.items():
+        if (folder / name).is_dir():
+            raise Conflict(f"your files are where the asset has a file: move {name} from {folder}")
+        if not force:
+            raise Conflict(_advice(problem), paths=list(problems))
+    return list(problems)
 
 
-def _hash_existing(folder: Path, listed: Sequence[Listed], progress: Progress) -> dict[str, str]:
-    """The SHA-256 of all that exists at these paths, except folders. It is empty if no listed file can be equal."""
-    found: dict[str, str] = {}
-    sizes: dict[str, int] = {}
-    for file in listed:
-        with suppress(FileNotFoundError, NotADirectoryError):
-            status = os.lstat(f"{folder}/{file.path}")
-            if not stat.S_ISDIR(status.st_mode):
-                found[file.path] = ""
-            if stat.S_ISREG(status.st_mode) and status.st_size == file.size:
-                sizes[file.path] = file.size
-    places = (f"{folder}/{path}" for path in sizes)
-    hashed = with_progress(sha256_files, places, sizes.values(), progress, "checking existing files")
-    return found | {path: sha256.hex() for path, sha256 in zip(sizes, hashed, strict=True)}
+def begin(partial: Path, document: AssetDocument, wanted: Iterable[Listed]) -> None:
+    """Record that the folder can have these files from now on, in case the update is interrupted."""
+    temporary = partial / f"list-{os.urandom(4).hex()}"
+    with temporary.open("wb") as begun:
+        write(wanted, begun)
+    temporary.replace(partial / f"{_BEGUN}{document.id}")
 
 
-def _is_folder(place: str | Path) -> bool:
-    return os.path.isdir(place) and not os.path.islink(place)
-
-
-def _is_inside(folder: Path, path: str) -> bool:
-    """Whether no link leads elsewhere on the way to a file."""
-    return os.path.realpath(folder / path) == os.path.join(os.path.realpath(folder), *path.split("/"))
-
-
-def _folders(paths: Iterable[str]) -> set[str]:
-    """All folders above these paths."""
-    found: set[str] = set()
-    for path in paths:
-        above = path.rpartition("/")[0]
-        while above and above not in found:
-            found.add(above)
-            above = above.rpartition("/")[0]
+def earlier_files(folder: Path, document: AssetDocument, partial: Path) -> list[tuple[str, Listed]]:
+    """The assets and files of other versions that the folder can have: of its document, and of interrupted updates."""
+    before = read(folder)
+    if before is None or not is_version(before, document):
+        return []
+    found = [(before.id, file) for file in files(folder, before)] if before.id != document.id else []
+    for path in partial.glob(f"{_BEGUN}*"):
+        with suppress(PolyshareError), path.open("rb") as begun:
+            found += [(path.name.removeprefix(_BEGUN), file) for file in Listing.read(begun)]
     return found
+
+
+def _document_bytes(folder: Path) -> bytes:
+    with suppress(OSError):
+        if (folder / DOCUMENT).is_file():
+            return (folder / DOCUMENT).read_bytes()
+    return b""
+
+
+def _asset_of(folder: Path) -> str | None:
+    """The id in the folder's document, also in the format of an earlier release."""
+    try:
+        return str(json.loads(_document_bytes(folder))["id"])
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return None
+
+
+def _advice(problem: str) -> str:
+    return f"{problem}: choose another folder (-o), or overwrite it (--force)"
+
+
+def _needs_list(document: AssetDocument | None) -> bool:
+    return document is not None and any(file.path == LIST for file in files_of(document))
+
+
+def _has_list(folder: Path, listing: Listing) -> bool:
+    if not (folder / LIST).is_file():
+        return False
+    with suppress(PolyshareError, OSError), (folder / LIST).open("rb") as file:
+        return all(saved == listed for saved, listed in zip_longest(Listing.read(file), listing))
+    return False
+
+
+def _without_proof(document: AssetDocument) -> AssetDocument:
+    return msgspec.structs.replace(document, proof=None)
+
+
+def _findings(document: AssetDocument, trust_root: TrustRoot | None) -> object:
+    """What a document's own proof shows. Without a trust root, that is only the next version."""
+    if document.proof is None:
+        return None
+    with suppress(PolyshareError):
+        state = ProvenState(document.proof, Header(document.proof.block.header))
+        successor = state.word(bytes.fromhex(document.address[2:]), SUCCESSOR)
+        report = verify_document(LocalFiles(document, ()), trust_root, allow_revoked=True)
+        return successor, report.vouched, [(check.name, check.outcome) for check in report.checks]
+    return None

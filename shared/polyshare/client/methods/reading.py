@@ -53,26 +53,36 @@ class Reading(Queries):
     ) -> Fetched:
         """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
 
-        A folder with another version of the same name is updated: only changed files are downloaded, and that version's
-        other files are removed unless you changed them. Processes that fetch into one folder take turns.
+        A folder with another version of the same name is updated: only changed files are downloaded. A file is
+        overwritten or removed only if the registry can supply its bytes again. Processes that fetch into one folder
+        take turns.
 
         It also fetches a revoked asset: check `document.revoked` and `revoked_sources` of the result.
 
-        Raises Conflict if the asset has no files yet, or the folder has your files at their paths or another asset.
+        Raises Conflict if the asset has no files yet, or the folder has another asset, or files at its paths that the
+        registry can't bring back.
         Raises Invalid if one of `paths` matches nothing, and Unavailable if the disk is too full.
 
         Args:
             folder: The destination.
             paths: Only these files, folders or patterns, such as `*.csv`. The saved document lists no others.
             part: `main`, `source` (the training code) or `report` (the job's logs).
-            force: Overwrite your files at the paths of the asset.
+            force: Overwrite your files at the paths of the asset. `replaced` of the result names them.
         """
         from polyshare.client.files.fetch import fetch
 
         progress = progress or default_progress()
         document, report = self._check(ref, proven=False)  # `verify` says what is open
         fetched = fetch(
-            self._endpoint, document, Path(folder), paths, part=part, force=force, progress=progress, cache=self._cache
+            self._endpoint,
+            document,
+            Path(folder),
+            paths,
+            part=part,
+            force=force,
+            progress=progress,
+            cache=self._cache,
+            trust_root=self.trusted().trust_root(),
         )
         return replace(fetched, revoked_sources=report.revoked_sources, document=document)
 

@@ -1,0 +1,83 @@
+"""What a folder has at the paths of an asset's files."""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from polyshare.domain.listing import Listed
+from polyshare.transport.hashing import sha256_files
+from polyshare.transport.progress import Progress, with_progress
+
+Stamp = tuple[int, int, int, int]  # changes when a file is written or replaced
+_ABSENT = errno.ENOENT, errno.ENOTDIR, errno.ELOOP
+
+
+class Found(NamedTuple):
+    """Anything but a folder."""
+
+    stamp: Stamp
+    sha256: str  # empty if no listed file can be equal
+    is_linked: bool  # it is a symbolic link, or below one
+
+
+def survey(
+    folder: Path, listed: Sequence[Listed], progress: Progress, known: Mapping[str, Found] | None = None
+) -> dict[str, Found]:
+    """What exists at the listed paths. Files that are still as `known` are not read again."""
+    stamps = {file.path: stamp for file in listed if (stamp := stamp_of(f"{folder}/{file.path}"))}
+    links = {above for above in folders_above(stamps) if os.path.islink(f"{folder}/{above}")}
+    plausible = {(file.path.casefold(), file.size) for file in listed} if stamps else set()  # some systems ignore case
+    found: dict[str, Found] = {}
+    sizes: dict[str, int] = {}
+    for path, stamp in stamps.items():
+        mode, size, _, _ = stamp
+        if stat.S_ISDIR(mode):
+            continue
+        is_linked = stat.S_ISLNK(mode) or bool(links and links & folders_above([path]))
+        before = known.get(path) if known else None
+        if before and before.stamp == stamp and before.sha256 and not is_linked:
+            found[path] = before
+            continue
+        found[path] = Found(stamp, "", is_linked)
+        if stat.S_ISLNK(mode) and os.path.isfile(folder / path):
+            mode, size = stat.S_IFREG, os.path.getsize(folder / path)
+        if stat.S_ISREG(mode) and (path.casefold(), size) in plausible:
+            sizes[path] = size
+    if sizes:
+        places = (f"{folder}/{path}" for path in sizes)
+        hashed = with_progress(sha256_files, places, sizes.values(), progress, "checking existing files")
+        for path, sha256 in zip(sizes, hashed, strict=True):
+            found[path] = found[path]._replace(sha256=sha256.hex())
+    return found
+
+
+def has(found: Mapping[str, Found], file: Listed) -> bool:
+    """Whether the file's path has its content."""
+    return file.path in found and found[file.path].sha256 == file.sha256
+
+
+def stamp_of(place: str) -> Stamp | None:
+    """None if nothing is there. It has no ctime, which also changes when another hard link is removed."""
+    try:
+        status = os.lstat(place)
+    except OSError as error:
+        if error.errno in _ABSENT:
+            return None
+        raise
+    return status.st_mode, status.st_size, status.st_ino, status.st_mtime_ns
+
+
+def folders_above(paths: Iterable[str]) -> set[str]:
+    """All folders above these paths."""
+    found: set[str] = set()
+    for path in paths:
+        above = path.rpartition("/")[0]
+        while above and above not in found:
+            found.add(above)
+            above = above.rpartition("/")[0]
+    return found

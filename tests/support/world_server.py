@@ -1,0 +1,99 @@
+"""The functions and the store of http_world.py on a local port, for real clients. It starts in milliseconds."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+from polyshare.client import Client, Profile
+from polyshare.domain.assets import Caller
+from polyshare.ports import Bucket, Signed
+from tests.support.http_world import HttpWorld
+from tests.support.world import ALICE
+
+_STORE = "/store/"
+
+
+class WorldServer(HttpWorld):
+    """All events are delivered before a request is answered, so a registered asset is on the ledger."""
+
+    def __init__(self, folder: Path) -> None:
+        folder.mkdir(exist_ok=True)
+        super().__init__(folder, seed=folder)
+        self.downloaded = 0  # bytes from the store
+        owner, lock = self, threading.Lock()
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
+            def do_GET(self) -> None:
+                body = self.rfile.read(int(self.headers.get("content-length") or 0))
+                with lock:
+                    answer = owner._store_answer if self.path.startswith(_STORE) else owner._function_answer
+                    status, data = answer(self, body)
+                self.send_response(status)
+                self.send_header("content-length", str(len(data)))
+                self.end_headers()
+                self.wfile.write(data)
+
+            do_POST = do_PUT = do_GET
+
+            def log_message(self, *arguments: object) -> None:
+                pass
+
+        self.http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.http.daemon_threads = True
+        self.http.handle_error = lambda *arguments: None  # type: ignore[method-assign]  # clients hang up on purpose
+        self.url = f"http://127.0.0.1:{self.http.server_port}"
+
+    def profile(self, caller: Caller = ALICE) -> Profile:
+        return Profile(self.url + "/{function}", self.token(caller), "acme")
+
+    def client(self, caller: Caller = ALICE) -> Client:
+        return Client(self.profile(caller))
+
+    def blobs(self) -> dict[str, bytes]:
+        return {one.key: self.store.get(Bucket.BLOBS, one.key) for one in self.store.list(Bucket.BLOBS)}
+
+    def damage(self, data: bytes, *, missing: bool = False) -> None:
+        """Change these bytes in each object that has them, or delete it."""
+        for key, stored in self.blobs().items():
+            if data in stored and missing:
+                self.store.delete(Bucket.BLOBS, [key])
+            elif data in stored:
+                self.store.put(Bucket.BLOBS, key, stored.replace(data, bytes(len(data))))
+
+    def _function_answer(self, request: BaseHTTPRequestHandler, body: bytes) -> tuple[int, bytes]:
+        address, _, query = request.path.partition("?")
+        name, _, path = address[1:].partition("/")
+        headers = {header.lower(): value for header, value in request.headers.items()}
+        reply = self.call(name, request.command, f"/{path}", body or None, caller=None, headers=headers, query=query)
+        if request.command == "POST":
+            self.clock.time += 0.01
+            self.world.settle()
+        return reply.status, reply.body.replace(b"memory://", f"{self.url}{_STORE}".encode())
+
+    def _store_answer(self, request: BaseHTTPRequestHandler, body: bytes) -> tuple[int, bytes]:
+        headers = {name: value for name, value in request.headers.items() if name.startswith("x-amz-")}
+        signed = Signed("memory://" + request.path.removeprefix(_STORE), headers)
+        status, data = self.store.make(request.command, signed, body)
+        if status == 200 and (wanted := request.headers.get("range")):
+            first, last = map(int, wanted.removeprefix("bytes=").split("-"))
+            status, data = 206, data[first : last + 1]
+        self.downloaded += len(data)
+        return status, data
+
+
+@contextmanager
+def serving(folder: Path) -> Iterator[WorldServer]:
+    server = WorldServer(folder)
+    threading.Thread(target=server.http.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
+    try:
+        yield server
+    finally:
+        server.http.shutdown()
+        server.http.server_close()
