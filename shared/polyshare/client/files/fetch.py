@@ -62,8 +62,7 @@ def fetch(
 ) -> Fetched:
     """Download an asset's files, or those at `paths`, and save its document beside them.
 
-    Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`. If only
-    `force` is missing, the error's field `paths` has those files.
+    Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`.
     """
     if document.erased:
         raise Erased(f"the files of {document.id} were erased; for its record, run polyshare show {document.id}")

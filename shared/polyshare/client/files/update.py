@@ -15,6 +15,14 @@ from polyshare.domain.selection import few
 from polyshare.errors import Conflict
 
 
+class Occupied(Conflict):
+    """A fetch would overwrite the files at `paths`, which needs `force`."""
+
+    def __init__(self, problem: str, paths: Sequence[str] = ()) -> None:
+        super().__init__(problem)
+        self.paths = paths
+
+
 @dataclass(frozen=True, slots=True)
 class Update:
     """Files to write and to remove in a folder, which was as `found`."""
@@ -48,7 +56,7 @@ class Update:
         update._check_way()
         update._check_permissions()
         if update.replaced and not force:
-            raise Conflict(
+            raise Occupied(
                 f"{folder} has different files at {few(update.replaced)}, which the registry can't bring back: "
                 "choose another folder (-o), or overwrite them (--force)",
                 paths=update.replaced,

@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 
 from polyshare.api import AssetDocument
+from polyshare.client.files.update import Occupied
 from polyshare.domain import decoding
 from polyshare.domain.listing import Listed, Listing, write
 from polyshare.domain.manifest import LIST
@@ -72,7 +73,7 @@ def is_version(one: AssetDocument | None, other: AssetDocument) -> bool:
 def check_owner(folder: Path, document: AssetDocument) -> None:
     """Raises Conflict if the folder has another asset."""
     if (other := _asset_of(folder)) not in (None, document.id):
-        raise Conflict(_advice(f"{folder} contains asset {other}"), paths=[DOCUMENT])
+        raise Occupied(_advice(f"{folder} contains asset {other}"), paths=[DOCUMENT])
 
 
 def overwritten_by_save(
@@ -101,7 +102,7 @@ def overwritten_by_save(
         if (folder / name).is_dir():
             raise Conflict(f"your files are where the asset has a file: move {name} from {folder}")
         if not force:
-            raise Conflict(_advice(problem), paths=list(problems))
+            raise Occupied(_advice(problem), paths=list(problems))
     return list(problems)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -14,12 +15,12 @@ from mlflow.store.artifact.artifact_repo import ArtifactRepository
 
 from polyshare.api import AssetDocument
 from polyshare.client import Client
+from polyshare.client.integrations.destination import Destination
 from polyshare.client.integrations.mlflow.connection import connect
 from polyshare.domain.assets import COMPLETE, split_path
-from polyshare.domain.manifest import LIST
-from polyshare.verify.document import DOCUMENT
 
 _MLMODEL = "MLmodel"
+_MODEL_UUID = re.compile(r"^model_uuid: .*$", re.MULTILINE)
 _log = logging.getLogger(__name__)
 
 
@@ -68,21 +69,18 @@ class _Loadable:
             self.sizes[_MLMODEL] = len(self._mlmodel())
 
     def download(self, folder: Path, path: str) -> None:
-        """As in MLflow, files are overwritten. A folder with an older version of the whole model is updated."""
-        folder.mkdir(parents=True, exist_ok=True)
+        """A folder with an older version of the whole model is updated."""
+        destination = Destination(folder)
         if not path:
-            self._client.fetch(self._document, folder, force=True)
-        elif path != _MLMODEL or not self._onnx:  # one file must not replace the folder's other files
-            with tempfile.TemporaryDirectory(prefix=".polyshare-", dir=folder) as part:
-                self._client.fetch(self._document, part, paths=[path])
-                for name in (DOCUMENT, LIST):
-                    Path(part, name).unlink(missing_ok=True)
-                for file in [file for file in Path(part).rglob("*") if file.is_file()]:
-                    target = folder / file.relative_to(part)
-                    target.parent.mkdir(parents=True, exist_ok=True)
-                    file.replace(target)
+            destination.fetch(self._client, self._document)
+        elif path != _MLMODEL or not self._onnx:
+            destination.add(self._client, self._document, path)
         if path in ("", _MLMODEL) and self._onnx:
-            (folder / _MLMODEL).write_text(self._mlmodel())
+            destination.write(_MLMODEL, self._mlmodel(), is_generated=self._is_generated)
+
+    def _is_generated(self, text: str) -> bool:
+        """Whether this is the MLmodel that another version got."""
+        return _MODEL_UUID.sub("", text) == _MODEL_UUID.sub("", self._mlmodel())
 
     def _open(self, document: AssetDocument) -> None:
         self._document = document
