@@ -33,6 +33,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     "Register": {
         "dataset": ("cli.register:dataset", "register a dataset"),
         "model": ("cli.register:model", "train a model on the platform, or register a finished one"),
+        "edit": ("cli.edit:edit", "correct the metadata of an asset, as a new version"),
         "cancel": ("cli.govern:cancel", "cancel an upload, a training or a translation"),
         "translate": ("cli.translate:translate", "translate a model to ONNX"),
         "inbox": ("cli.register:inbox", "register datasets with any S3 client"),

@@ -31,10 +31,11 @@ class _Files(click.Path):
 _FILES = _Files(exists=True, path_type=Path)
 _NAME = click.option("--name", help="Name or org/name. An existing name gets a new version.")
 _ORGANISATION = click.option("--organisation", metavar="ORG", help="Owner, if you belong to several organisations.")
-_META = click.option(
+META = click.option(
     "--meta", "metadata", multiple=True, metavar="KEY=VALUE", help="Metadata field: a number, true, false or text."
 )
-_SIGN = click.option(
+UNSET = click.option("--unset", multiple=True, metavar="KEY", help="Don't keep this metadata field; repeatable.")
+SIGN = click.option(
     "--sign", type=_PATH, metavar="KEY", help="Sign with this Ed25519 SSH key; for one in an agent, its .pub file."
 )
 _VISIBILITY = click.option(
@@ -69,9 +70,10 @@ def dataset() -> None:
 @click.argument("path", type=_FILES)
 @_NAME
 @_ORGANISATION
-@_META
+@META
+@UNSET
 @_VISIBILITY
-@_SIGN
+@SIGN
 @_selecting
 @click.option("--split", metavar="0.2|test=GLOB", help="Sort the files into train/ and test/, by fraction or pattern.")
 @with_json
@@ -81,6 +83,7 @@ def add_dataset(
     name: str | None,
     organisation: str | None,
     metadata: tuple[str, ...],
+    unset: tuple[str, ...],
     visibility: Visibility | None,
     sign: Path | None,
     split: str | None,
@@ -98,6 +101,7 @@ def add_dataset(
             name=name,
             organisation=organisation,
             metadata=values,
+            unset=unset,
             visibility=visibility,
             split=split,
             sign=sign,
@@ -105,7 +109,9 @@ def add_dataset(
             **selection,
         )
     shown = label(registered.organisation, registered.name, registered.version, registered.id)
-    out.answer(registered, lambda: _print(registered, f"polyshare model add --dataset {shown} --image uv:sklearn"))
+    out.answer(
+        registered, lambda: print_registered(registered, f"polyshare model add --dataset {shown} --image uv:sklearn")
+    )
 
 
 @click.group()
@@ -138,9 +144,9 @@ def model() -> None:
 )
 @_NAME
 @_ORGANISATION
-@_META
+@META
 @_VISIBILITY
-@_SIGN
+@SIGN
 @_selecting
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
@@ -211,9 +217,9 @@ def add_model(
             from polyshare.cli.follow import follow_asset
 
             if not out.as_json:
-                _print(registered)
+                print_registered(registered)
             return follow_asset(out, client, registered.id)
-    out.answer(registered, lambda: _print(registered, f"polyshare status {registered.id} --follow"))
+    out.answer(registered, lambda: print_registered(registered, f"polyshare status {registered.id} --follow"))
     return None
 
 
@@ -225,9 +231,10 @@ def add_model(
 @click.option("--all-formats", is_flag=True, help="With hf://: download the weights in all formats, not only in one.")
 @_NAME
 @_ORGANISATION
-@_META
+@META
+@UNSET
 @_VISIBILITY
-@_SIGN
+@SIGN
 @_selecting
 @with_json
 def import_model(
@@ -238,6 +245,7 @@ def import_model(
     name: str | None,
     organisation: str | None,
     metadata: tuple[str, ...],
+    unset: tuple[str, ...],
     visibility: Visibility | None,
     sign: Path | None,
     **selection: Any,
@@ -252,6 +260,7 @@ def import_model(
         "name": name,
         "organisation": organisation,
         "metadata": pairs(metadata, "--meta"),
+        "unset": unset,
         "visibility": visibility,
         "sign": sign,
         "progress": out.progress,
@@ -268,7 +277,7 @@ def import_model(
             out.answer(versions, lambda: echo(f"{len(versions)} versions imported"))
             return
         registered = client.import_model(path, all_formats=all_formats, **options)
-    out.answer(registered, lambda: _print(registered, f"polyshare show {registered.id}"))
+    out.answer(registered, lambda: print_registered(registered, f"polyshare show {registered.id}"))
 
 
 @click.group()
@@ -306,7 +315,7 @@ def _parameter(text: str) -> Scalar:
     return value
 
 
-def _print(registered: Registered, then: str | None = None) -> None:
+def print_registered(registered: Registered, then: str | None = None) -> None:
     name = label(registered.organisation, registered.name, registered.version, registered.organisation)
     echo(f"{style('registered', fg='green', bold=True)} {registered.kind.replace('_', ' ')} {name}")
     fields(

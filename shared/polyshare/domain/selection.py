@@ -78,9 +78,9 @@ class Selection:
         return notes
 
 
-def few(paths: Sequence[str]) -> str:
+def few(paths: Sequence[str], most: int = 5) -> str:
     """The first paths, and the number of the others."""
-    return ", ".join(paths[:5]) + (f" and {len(paths) - 5:,} more" if len(paths) > 5 else "")
+    return ", ".join(paths[:most]) + (f" and {len(paths) - most:,} more" if len(paths) > most else "")
 
 
 def _hidden_names(path: str) -> list[str]:

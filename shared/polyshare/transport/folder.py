@@ -18,7 +18,7 @@ from polyshare.domain import listing
 from polyshare.domain.hashing import Hashed
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
-from polyshare.domain.selection import Selection
+from polyshare.domain.selection import Selection, few
 from polyshare.errors import Invalid, Mismatch
 from polyshare.transport import packs, tar
 from polyshare.transport.hashing import hash_file, hash_files, read_small, sha256_files
@@ -76,10 +76,22 @@ def check_unchanged(sources: Iterable[Source], progress: Progress) -> None:
 
 
 def hash_sources(
-    path: Path, progress: Progress, selection: Selection | None = None, *, links: bool = False
+    path: Path,
+    progress: Progress,
+    selection: Selection | None = None,
+    *,
+    links: bool = False,
+    keeps_empty: bool = False,
 ) -> list[Source]:
-    """Find files as `scan` does, and hash them on all cores. Raises Invalid, or Mismatch if one changes meanwhile."""
-    found, left_out = scan(path, selection, links=links)
+    """Find files as `scan` does, and hash them on all cores. Raises Invalid, or Mismatch if one changes meanwhile.
+
+    Empty folders get a note, unless the caller `keeps_empty` ones with `empty_folders`.
+    """
+    empty: set[str] = set()
+    found, left_out = scan(path, selection, links=links, on_empty=empty.add)
+    if empty and not keeps_empty:
+        outermost = sorted(name for name in empty if name.rpartition("/")[0] not in empty)
+        progress.note(f"empty folders are left out, because an asset has only files: {few(outermost)}")
     for note in (selection or Selection()).notes([name for name, _ in found], left_out):
         progress.note(note)
     files = [file for _, file in found]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import stat
 import unicodedata
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -14,12 +15,17 @@ from polyshare.errors import Invalid
 
 
 def scan(
-    path: Path, selection: Selection | None = None, *, links: bool = False
+    path: Path,
+    selection: Selection | None = None,
+    *,
+    links: bool = False,
+    on_empty: Callable[[str], None] = lambda folder: None,
 ) -> tuple[list[tuple[str, str]], list[str]]:
     """Find files as (path in the asset, file), and the files and folders that were left out.
 
     Links within the folder or within a Hugging Face cache are followed, and with `links` all others. Raises Invalid for
-    other links, special files, invalid names, and if there are no files.
+    other links, special files, invalid names, and if there are no files. `on_empty` gets each folder that has no file
+    to register.
     """
     try:
         mode = path.stat().st_mode
@@ -29,7 +35,7 @@ def scan(
         return [(check_path(unicodedata.normalize("NFC", path.name)), str(path))], []
     if not stat.S_ISDIR(mode):
         raise Invalid(f"{path} is neither a file nor a folder")
-    walk = _Walk(path.resolve(), selection or Selection(), links)
+    walk = _Walk(path.resolve(), selection or Selection(), links, on_empty)
     walk.add(str(path), "", (walk.root,))
     if not walk.found:
         others = ", only hidden or excluded ones: name them with --include" if walk.left_out else ""
@@ -42,6 +48,7 @@ class _Walk:
     root: Path
     selection: Selection
     links: bool
+    on_empty: Callable[[str], None]
     found: list[tuple[str, str]] = field(default_factory=list)
     left_out: list[str] = field(default_factory=list)
 
@@ -65,7 +72,10 @@ class _Walk:
                 continue
             real = self._follow(Path(entry.path), above) if entry.is_symlink() else None
             if is_folder:
+                before = len(self.found)
                 self.add(entry.path, name + "/", (*above, real or above[-1] / entry.name))
+                if len(self.found) == before and not self.selection.excludes(name):
+                    self.on_empty(name)
             elif entry.is_file():
                 self.found.append((check_path(name), entry.path))
             else:

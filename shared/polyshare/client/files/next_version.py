@@ -48,6 +48,10 @@ class Edited:
             return None
         return self.document.name
 
+    def version_of(self, organisation: str | None, name: str | None) -> AssetDocument | None:
+        """The folder's document, if it is that of a version of this name."""
+        return self.document if self._is_named(organisation, name) else None
+
     def check_complete(self, organisation: str | None, name: str | None) -> None:
         """Raises Conflict if the next version would lack files only because they were never fetched."""
         content = content_of(self.document) if self.document and self._is_named(organisation, name) else None

@@ -8,13 +8,16 @@ from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from msgspec.json import encode
+
 from polyshare import api
 from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.reading import Reading
+from polyshare.domain import inheritance
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
-from polyshare.errors import Invalid, Misconfigured
+from polyshare.errors import Conflict, Invalid, Misconfigured
 from polyshare.jobs.channels import PACKAGES
 from polyshare.transport.progress import Progress
 
@@ -30,7 +33,9 @@ class Registration(Reading):
         path: A file, a folder, or a URL that fsspec reads, such as `hf://org/name` or `https://…#sha256=HEX`.
         name: `name` or `org/name`. An existing name gets a new version. Default: for `hf://`, the repository's name;
             for a fetched folder of your organisation, its asset's name.
-        metadata: Fields with texts, numbers, booleans or None.
+        metadata: Fields with texts, numbers, booleans or None. The next version from a fetched folder keeps the other
+            fields of the fetched one.
+        unset: The names of fields that the next version must not keep.
         visibility: `private`, `organisation` or `public`. Default: `private` if the previous version or `like` is
             private, else `organisation`.
         include: Patterns of hidden or excluded files to register anyway.
@@ -50,6 +55,7 @@ class Registration(Reading):
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
+        unset: Sequence[str] = (),
         visibility: Visibility | None = None,
         split: str | None = None,
         include: Sequence[str] = (),
@@ -63,6 +69,7 @@ class Registration(Reading):
         Args:
             split: Moves files to `test/`, and the others to `train/`: a fraction such as `"0.2"`, or `"test=GLOB"`.
         """
+        from polyshare.client import next_metadata
         from polyshare.client.files.next_version import Edited
         from polyshare.client.integrations import origin
         from polyshare.transport import folder
@@ -71,11 +78,11 @@ class Registration(Reading):
         with origin.local(path, progress, selection) as (found, fields):
             edited = Edited.read(found)
             sources = folder.hash_sources(found, progress, edited.selection(selection), links=follow_links)
-            fields = _with_card(_merged(fields, metadata or {}), sources, progress)
+            owner, short = self._named("dataset", path, edited, name, organisation, progress)
+            fields = self._fields(edited.version_of(owner, short), sources, fields, metadata or {}, unset, progress)
             if split is not None:
                 sources = folder.split(sources, split)
-            owner, short = self._named("dataset", path, edited, name, organisation, progress)
-            fields = _signed("dataset", owner, short, fields, lambda: _root(sources), sign)
+            fields = _signed("dataset", owner, short, fields, lambda: next_metadata.root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterDataset(
                 organisation=owner,
@@ -84,7 +91,7 @@ class Registration(Reading):
                 visibility=visibility,
                 files=_files(sources),
             )
-            registered = self._register("register_dataset", "/", request, sources, progress, edited)
+            registered = self._register("register_dataset", "/", request, sources, progress, edited, unset)
             if split is None:
                 edited.advance(registered, sources, partial(self.checked_document, proven=False), progress)
             return registered
@@ -98,6 +105,7 @@ class Registration(Reading):
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
+        unset: Sequence[str] = (),
         visibility: Visibility | None = None,
         include: Sequence[str] = (),
         exclude: Sequence[str] = (),
@@ -113,6 +121,7 @@ class Registration(Reading):
             trained_on: References to its datasets. Only you vouch for them.
             all_formats: With `hf://`: download the weights in all formats. Default: in one, preferably safetensors.
         """
+        from polyshare.client import next_metadata
         from polyshare.client.files.next_version import Edited
         from polyshare.client.integrations import origin
         from polyshare.translation.translators import framework_of
@@ -125,8 +134,13 @@ class Registration(Reading):
             owner, short = self._named("imported_model", path, edited, name, organisation, progress)
             if not exclude and (framework := framework_of(found)):  # otherwise the registry detects it
                 fields["framework"] = framework
-            fields = _with_card(_merged(fields, metadata or {}), sources, progress)
-            fields = _signed("imported_model", owner, short, fields, lambda: _root(sources), sign)
+            fetched = edited.version_of(owner, short)
+            fields = self._fields(fetched, sources, fields, metadata or {}, unset, progress)
+            if fetched and len(fetched.lineage) > 1 and not trained_on:
+                progress.note(
+                    f"{next_metadata.label(fetched)} states its datasets, but this version has no --trained-on"
+                )
+            fields = _signed("imported_model", owner, short, fields, lambda: next_metadata.root(sources), sign)
             sources = folder.pack(sources)
             request = api.RegisterImportedModel(
                 organisation=owner,
@@ -136,7 +150,7 @@ class Registration(Reading):
                 files=_files(sources),
                 trained_on=list(trained_on),
             )
-            registered = self._register("register_model", "/imported", request, sources, progress, edited)
+            registered = self._register("register_model", "/imported", request, sources, progress, edited, unset)
             edited.advance(registered, sources, partial(self.checked_document, proven=False), progress)
             return registered
 
@@ -191,6 +205,7 @@ class Registration(Reading):
             gpu_type: One of the operator's GPU types. Default: the first.
             translate: Translate the trained model to ONNX.
         """
+        from polyshare.client import next_metadata
         from polyshare.client.packages import training
         from polyshare.transport import folder
 
@@ -199,7 +214,7 @@ class Registration(Reading):
         sources: list[Source] = []
         if source is not None:
             selection = Selection(include, exclude)
-            sources = folder.hash_sources(Path(source), progress, selection, links=follow_links)
+            sources = folder.hash_sources(Path(source), progress, selection, links=follow_links, keeps_empty=True)
             sources = training.without_passwords(sources, listed, progress) + folder.empty_folders(
                 Path(source), selection
             )
@@ -251,7 +266,7 @@ class Registration(Reading):
             if sign is not None:
                 from polyshare.client.auth.signing import pin_training
 
-                root = pin_training(self, request, _root(files).hex() if files else source_root)
+                root = pin_training(self, request, next_metadata.root(files).hex() if files else source_root)
                 request.metadata = _signed("model", owner, short, metadata or {}, lambda: root, sign)
             return self._register("register_model", "/", request, files, progress)
 
@@ -262,6 +277,70 @@ class Registration(Reading):
                 raise
         return register(sources)  # an older registry doesn't accept a program in a pack
 
+    def edit(
+        self,
+        ref: str,
+        *,
+        metadata: Mapping[str, Any] | None = None,
+        unset: Sequence[str] = (),
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register the files of a dataset or an imported model as a next version with other metadata.
+
+        Example: `client.edit("acme/digits", metadata={"description": "Handwritten digits"}, unset=["draft"])`
+
+        No file is transferred. The other fields and the visibility are kept; aliases and shares don't move.
+
+        Raises Invalid for trained models, translations and assets without a name. Raises Conflict if nothing would
+        change, or the asset is revoked or not the newest version.
+        """
+        from polyshare.client import edit, next_metadata
+        from polyshare.client.files.upload import register
+        from polyshare.verify.signature import FIELD
+
+        progress, document = progress or default_progress(), edit.editable(self, ref)
+        before = next_metadata.fields_of(document)
+        fields = edit.edited_fields(self, document, metadata or {}, _names(unset))
+        if sign is None and encode(fields, order="sorted") == encode(inheritance.stated(before), order="sorted"):
+            raise Conflict(f"{ref} already has this metadata: change a field with --meta, or remove one with --unset")
+        if sign is None and FIELD in before:
+            progress.note(f"{next_metadata.label(document)} is signed, but the new version is not: that needs --sign")
+        assert document.content is not None
+        root = bytes.fromhex(document.content.root)
+        common: dict[str, Any] = {
+            "organisation": document.organisation,
+            "name": document.name,
+            "metadata": _signed(document.kind, document.organisation, document.name, fields, lambda: root, sign),
+            "visibility": Visibility(self.status(document.id).visibility or Visibility.PRIVATE),
+            "files": edit.same_files(self, document),
+        }
+        if document.kind == "dataset":
+            return register(self._endpoint, "register_dataset", "/", api.RegisterDataset(**common), (), progress)
+        request = api.RegisterImportedModel(**common, trained_on=edit.trained_on(document))
+        return register(self._endpoint, "register_model", "/imported", request, (), progress)
+
+    def _fields(
+        self,
+        fetched: api.AssetDocument | None,
+        sources: Sequence[Source],
+        detected: Mapping[str, Any],
+        explicit: Mapping[str, Any],
+        unset: Sequence[str],
+        progress: Progress,
+    ) -> dict[str, Any]:
+        """The metadata of files. Explicit fields come first, then detected ones, inherited ones and README.md."""
+        from polyshare.client import next_metadata
+
+        card = next_metadata.card_in(sources)
+        if card.problem:
+            progress.note(card.problem)
+        inherited = next_metadata.inherited(self, fetched, sources) if fetched else {}
+        if kept := inheritance.without(inherited, [*detected, *explicit, *_names(unset)]):
+            progress.note(f"metadata kept from the fetched version (--unset removes one): {', '.join(sorted(kept))}")
+        fields = inheritance.without(inheritance.merged(inherited, detected), _names(unset))
+        return next_metadata.with_card(inheritance.merged(fields, explicit), card, _names(unset))
+
     def _register(
         self,
         function: str,
@@ -270,15 +349,20 @@ class Registration(Reading):
         sources: Sequence[Source],
         progress: Progress,
         edited: Edited | None = None,
+        unset: Sequence[str] = (),
     ) -> api.Registered:
         from polyshare.client.files.upload import register
+        from polyshare.client.next_metadata import note_losses
 
         previous = (
             partial(edited.previous, self._endpoint, request.organisation, request.name)
             if edited and request.name
             else None
         )
-        return register(self._endpoint, function, path, request, sources, progress, previous)
+        registered = register(self._endpoint, function, path, request, sources, progress, previous)
+        fetched = edited.document if edited else None
+        note_losses(self, registered, fetched, [*request.metadata, *_names(unset)], progress)
+        return registered
 
     def _named(
         self,
@@ -315,19 +399,9 @@ class Registration(Reading):
         return organisation or self.profile.organisation, name
 
 
-def _merged(detected: Mapping[str, Any], explicit: Mapping[str, Any]) -> dict[str, Any]:
-    """Explicit fields replace detected ones, also `license` the field `licence`."""
-    return {name: detected[name] for name in detected if name != "licence" or "license" not in explicit} | {**explicit}
-
-
-def _with_card(metadata: Mapping[str, Any], sources: Sequence[Source], progress: Progress) -> dict[str, Any]:
-    """The metadata with the fields of README.md. The registry can't add them to signed metadata."""
-    from polyshare.domain.card import CARD_NAMES, Card
-
-    card = Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
-    if card.problem:
-        progress.note(card.problem)
-    return {**metadata, **card.metadata(metadata)}
+def _names(names: Sequence[str]) -> Sequence[str]:
+    """A single text is one name."""
+    return [names] if isinstance(names, str) else names
 
 
 def _signed(
@@ -345,12 +419,6 @@ def _signed(
     from polyshare.verify.signature import FIELD, statement
 
     return {**metadata, FIELD: sign(Path(key), statement(kind, signer(organisation), name, metadata, root()))}
-
-
-def _root(sources: Sequence[Source]) -> bytes:
-    from polyshare.domain.manifest import content_root
-
-    return content_root(sorted((source.entry for source in sources), key=lambda entry: entry.path.encode()))
 
 
 def _files(sources: Sequence[Source]) -> list[api.File]:

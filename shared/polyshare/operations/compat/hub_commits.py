@@ -20,7 +20,9 @@ from polyshare.api import Hex32, Registration, Size, Uploading, decode
 from polyshare.catalogue.assets import Asset, read_asset
 from polyshare.catalogue.tables import assets, multiparts
 from polyshare.context import Ports
+from polyshare.domain import inheritance
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
+from polyshare.domain.card import CARD_NAMES, Card
 from polyshare.domain.hashing import Hashed, hash_bytes, part_count, part_range
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, check_path
@@ -226,9 +228,11 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
         return base.commit
     sources = folder.pack(changed)
     manifest = folder.manifest_of(sources)
+    inherited = _inherited(ports, base, changed) if base.files and base.asset.kind == _REGISTERED_AS[kind] else {}
+    metadata = inherited | _message(operations)
     declaration = Declaration(
         _REGISTERED_AS[kind],
-        Registration(organisation=organisation, name=short, visibility=visibility, metadata=_message(operations)),
+        Registration(organisation=organisation, name=short, visibility=visibility, metadata=metadata),
         manifest,
         fields=_model_fields(ports, changed) if kind == "models" else {},
         reserved=reserved.id if reserved else None,
@@ -243,6 +247,18 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
     while isinstance(answer, Uploading):
         answer = confirm(ports, answer.id)
     return answer.address.removeprefix("0x")
+
+
+def _inherited(ports: Ports, base: Repository, changed: Sequence[folder.Source]) -> dict[str, Any]:
+    """The metadata that a commit keeps of the version that it changes."""
+    old = next((base.read(ports, base.files[name]) for name in CARD_NAMES if _is_card(base.files.get(name))), b"")
+    new = next((one.read() for one in changed if one.path in CARD_NAMES and _is_card(one)), b"")
+    return inheritance.after_card_change(inheritance.lasting(base.asset.fields), Card.read(old), Card.read(new))
+
+
+def _is_card(file: Listed | folder.Source | None) -> bool:
+    """Whether a README.md exists, and is small enough to be read at once."""
+    return file is not None and file.size <= LARGEST_FILE
 
 
 def _message(operations: Sequence[Operation | _Stored]) -> dict[str, Any]:

@@ -1,0 +1,107 @@
+"""The metadata of a next version: what it keeps of an earlier one, and a note of what it doesn't."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from polyshare.api import AssetDocument, Registered
+from polyshare.domain import inheritance
+from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
+from polyshare.domain.inheritance import Fields
+from polyshare.domain.manifest import content_root
+from polyshare.domain.metadata import Metadata, Scalar
+from polyshare.errors import Invalid, NotFound, PolyshareError
+from polyshare.transport.folder import Source
+from polyshare.transport.progress import Progress
+from polyshare.verify.document import content_of
+
+if TYPE_CHECKING:
+    from polyshare.client.methods.reading import Reading
+
+
+def inherited(client: Reading, fetched: AssetDocument, sources: Sequence[Source]) -> dict[str, Scalar]:
+    """The fields that the files of a fetched folder keep when they become the next version."""
+    base = _corrected(client, fetched)
+    if _root_of(base) == root(sources).hex():
+        return inheritance.stated(fields_of(base))
+    fields, card = inheritance.lasting(fields_of(base)), card_in(sources)
+    with suppress(PolyshareError):
+        return inheritance.after_card_change(fields, card_of(client, base), card)
+    return inheritance.without(fields, card.metadata({}))  # the registry no longer has the earlier card
+
+
+def with_card(fields: Fields, card: Card, unset: Collection[str]) -> dict[str, Scalar]:
+    """The fields with those of README.md. The registry can't add them to signed metadata. Raises Invalid."""
+    added = card.metadata(fields)
+    if returning := sorted(added.keys() - inheritance.without(added, unset).keys()):
+        raise Invalid(f"README.md sets {', '.join(returning)}: remove it there, and register the folder")
+    return {**fields, **added}
+
+
+def note_losses(
+    client: Reading,
+    registered: Registered,
+    fetched: AssetDocument | None,
+    handled: Collection[str],
+    progress: Progress,
+) -> None:
+    """Name the fields of the fetched or the previous version that are not among those `handled` by the registration."""
+    named = {*handled, "framework"}  # the registry can detect it
+    if registered.kind == "model":
+        named.add("environment")
+
+    def note(document: AssetDocument, fields: Fields) -> None:
+        if lost := sorted(inheritance.without(fields, named)):
+            progress.note(f"metadata of {label(document)} that this version doesn't have: {', '.join(lost)}")
+            named.update(lost)
+
+    with suppress(PolyshareError):  # the registration has succeeded
+        if fetched is not None:
+            note(fetched, inheritance.stated(fields_of(fetched)))
+        if (number := (registered.version or 0) - 1) > 0:
+            previous = client.document(f"{registered.organisation}/{registered.name}@{number}")
+            note(previous, inheritance.lasting(fields_of(previous)))
+
+
+def fields_of(document: AssetDocument) -> dict[str, Scalar]:
+    return Metadata.from_json(document.metadata).values()
+
+
+def label(document: AssetDocument) -> str:
+    return f"{document.organisation}/{document.name}@{document.version}" if document.name else document.id
+
+
+def root(sources: Sequence[Source]) -> bytes:
+    """The content root of files."""
+    return content_root(sorted((source.entry for source in sources), key=lambda entry: entry.path.encode()))
+
+
+def card_in(sources: Sequence[Source]) -> Card:
+    return Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
+
+
+def card_of(client: Reading, document: AssetDocument) -> Card:
+    """The card of a registered version; an empty one if it has none."""
+    from polyshare.client.files.download import open_listing
+
+    listed = next((file for file in open_listing(client._endpoint, document) if file.path in CARD_NAMES), None)
+    if listed is None:
+        return Card("")
+    with client.open(document, listed) as file:
+        return Card.read(file.read(MAX_CARD_BYTES))
+
+
+def _corrected(client: Reading, fetched: AssetDocument) -> AssetDocument:
+    """The newest version if it only corrects the metadata of the fetched one, or else that one."""
+    with suppress(NotFound):
+        newest = client.document(f"{fetched.organisation}/{fetched.name}")
+        if (newest.version or 0) > (fetched.version or 0) and _root_of(newest) == _root_of(fetched):
+            return client.checked_document(newest, proven=False)
+    return fetched
+
+
+def _root_of(document: AssetDocument) -> str | None:
+    content = content_of(document)
+    return content.root if content else None
