@@ -41,6 +41,8 @@ class Listed(Shown, kw_only=True):
 class Listing(Struct):
     assets: list[Listed]
     cursor: str | None
+    truncated: bool = False
+    """A sorted list has more assets, but no next page."""
 
     def _repr_html_(self) -> str:
         return table([asset.to_row() | asset.labelled_fields() for asset in self.assets])
@@ -112,3 +114,5 @@ class Lineage(Struct):
     assets: list[Relative]
     """The asset first, then its ancestors, nearest first."""
     children: list[Relative] = []
+    truncated: bool = False
+    """There are more ancestors or children than an answer can have."""

@@ -64,6 +64,8 @@ class AliasMove(Struct, kw_only=True):
 class Aliases(Struct):
     moves: list[AliasMove]
     """Changes of all aliases of a name, newest first."""
+    truncated: bool = False
+    """There are older changes."""
 
 
 class Revoke(Request, omit_defaults=True):

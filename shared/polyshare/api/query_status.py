@@ -72,3 +72,5 @@ class QueuedJob(Struct):
 
 class Queue(Struct):
     jobs: list[QueuedJob]
+    truncated: bool = False
+    """More jobs wait behind these."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import click
 
 from polyshare.api import Aliases, AliasMove
-from polyshare.cli.output import Output, echo, table, when, with_json
+from polyshare.cli.output import Output, cut, echo, table, when, with_json
 
 
 @click.group()
@@ -64,3 +64,5 @@ def _print(found: Aliases) -> None:
         table(["ALIAS", "VERSION", "FROM", "UNTIL", "SET BY"], rows)
     else:
         echo("none")
+    if found.truncated:
+        cut(f"only the newest {len(found.moves):,} changes are listed")

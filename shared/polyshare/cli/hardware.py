@@ -18,6 +18,7 @@ from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register import pairs
 from polyshare.cli.units import duration, size
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 
 if TYPE_CHECKING:
@@ -191,7 +192,7 @@ def _translation_of(client: Client, ref: str) -> AssetDocument:
     if document.kind in ("model", "imported_model") and (is_repository or len(_onnx_files(document)) != 1):
         document = client.translation(document) or document
     if len(_onnx_files(document)) != 1:
-        names = ", ".join(file.path for file in files_of(document)[:5]) or "none"
+        names = few([file.path for file in files_of(document)]) or "none"
         raise Invalid(f"{ref} does not have exactly one ONNX file (files: {names}): run polyshare translate {ref}")
     return document
 
@@ -247,8 +248,7 @@ def _print(ran: RunResult, target: Target, hardware: dict[str, str]) -> None:
         table(["NODES", "OPERATOR", "RAN ON"], [(n, name, where) for (where, name), n in counted.most_common()])
     elsewhere = [node.name for node in ran.nodes if node.provider != target.provider.execution]
     if elsewhere:
-        more = f" and {len(elsewhere) - _MOST_NAMED} more" if len(elsewhere) > _MOST_NAMED else ""
-        echo(f"not on {target.provider.execution}: {', '.join(elsewhere[:_MOST_NAMED])}{more}")
+        echo(f"not on {target.provider.execution}: {few(elsewhere, _MOST_NAMED)}")
     echo()
     rows = [
         (
@@ -279,7 +279,7 @@ def _print_conformance(found: Conformance) -> None:
             ("driver", found.machine["driver"]),
             ("runtime", found.machine["runtime"]),
             ("inputs", f"{sum(found.rows.values())} rows, {which}"),
-            ("on the CPU", ", ".join(found.nodes_elsewhere[:_MOST_NAMED]) or None),
+            ("on the CPU", few(found.nodes_elsewhere, _MOST_NAMED) or None),
         ]
     )
     table(

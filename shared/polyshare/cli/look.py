@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from polyshare.cli.document import describe, print_document, print_lineage
-from polyshare.cli.output import Output, echo, fields, following, heading, label, next_page, table, when, with_json
+from polyshare.cli.output import Output, cut, echo, fields, following, heading, label, next_page, table, when, with_json
 from polyshare.domain.manifest import LIST
 from polyshare.errors import NotFound, printable
 from polyshare.verify.document import files_of
@@ -70,6 +70,8 @@ def list_(
         table(["NAME", "KIND", "STATE", "VISIBILITY", "REGISTERED", "ID", *columns], rows)
         if found.cursor:
             next_page("list", words, **chosen, cursor=found.cursor)
+        if found.truncated:
+            cut(f"a sorted list has only its first {len(rows)} assets; narrow it with --where")
 
     out.answer(found, print_text)
 
@@ -170,5 +172,7 @@ def lineage(out: Output, ref: str) -> None:
             heading("made from it")
             for child in found.children:
                 echo(f"  {describe(child)}")
+        if found.truncated:
+            cut("there are more ancestors or children; polyshare lineage of an ancestor continues there")
 
     out.answer(found, print_text)

@@ -182,6 +182,11 @@ def next_page(command: str, *arguments: str | None, **options: object) -> None:
     following(f"polyshare {shlex.join(words)}")
 
 
+def cut(text: str) -> None:
+    """Say that a list has more entries than were printed."""
+    echo(style(f"not complete: {text}", fg="yellow"), err=True)
+
+
 def when(at: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
 

@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.cli.output import Output, echo, label, table, when, with_json
+from polyshare.cli.output import Output, cut, echo, label, table, when, with_json
 
 if TYPE_CHECKING:
     from polyshare.client import Client
+
+_LONG_TAIL = 8 * 1024  # bytes; a tail is cut to 16 KiB, and then to whole lines
 
 
 @click.command()
@@ -23,6 +25,10 @@ if TYPE_CHECKING:
 def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
     """Print the log of a training or translation. While it runs, the log begins with its newest 16 KiB."""
     with out.client() as client:
+        status = client.status(ref)
+        is_whole = status.finished and status.report
+        if not is_whole and len(status.log_tail.encode()) > _LONG_TAIL:
+            cut("the beginning of this log may be missing, because only the job's report has all of it")
         if metrics:
             values = client.metrics(ref)
             names = list(dict.fromkeys(name for one in values for name in one))
@@ -90,6 +96,8 @@ def queue(out: Output) -> None:
             for one in found.jobs
         ]
         table(["PLACE", "STATE", "JOB", "ORGANISATION", "NAME", "ID", "REGISTERED"], rows)
+        if found.truncated:
+            cut(f"more jobs wait behind these {len(rows):,}")
 
     out.answer(found, print_text)
 

@@ -15,6 +15,7 @@ import pandas as pd
 from polyshare.data.files import records
 from polyshare.data.inputs import Reader, first_nan
 from polyshare.data.report import Report, Unreadable
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.translation import certificate
 
@@ -51,7 +52,7 @@ class OnnxModel:
             data = {only: data}
         missing = [one.name for one in self._inputs if one.name not in data]
         if missing:
-            raise Invalid(f"the data have no {', '.join(missing[:5])}: the model has {len(self._inputs)} inputs")
+            raise Invalid(f"the data have no {few(missing)}: the model has {len(self._inputs)} inputs")
         return {one.name: _convert(data[one.name], one) for one in self._inputs}
 
     def _encode(self, frame: pd.DataFrame) -> dict[str, Any]:

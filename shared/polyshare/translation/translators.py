@@ -16,6 +16,7 @@ import msgspec
 from polyshare.domain import decoding
 from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.manifest import check_path
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.translation import mlmodel
 from polyshare.translation.certificate import Feature, Reading
@@ -139,7 +140,7 @@ def find(folder: Path, file: str | None = None) -> Native:
             f"several files could be the model ({_names(folder, found)}): "
             'name one in signature.json as "model", or with --file'
         )
-    names = ", ".join(str(path.relative_to(folder)) for path in files[:5]) or "no files"
+    names = few([str(path.relative_to(folder)) for path in files]) or "no files"
     raise Invalid(
         f"no supported model among {names}; supported: {_formats()}. "
         'If one is, add a signature.json with "framework" and "model"'
@@ -163,7 +164,7 @@ def _choosing(folder: Path, file: str, signature: Signature) -> Signature:
 
 
 def _names(folder: Path, found: list[tuple[Translator, Path]]) -> str:
-    return ", ".join(". (the whole folder)" if one == folder else str(one.relative_to(folder)) for _, one in found[:12])
+    return few([". (the whole folder)" if one == folder else str(one.relative_to(folder)) for _, one in found], 12)
 
 
 def _unstated() -> list[Translator]:

@@ -64,11 +64,12 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
         .join(assets, assets.c.id == aliases.c.asset)
         .where(aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, readable(caller, now))
         .order_by(aliases.c.at.desc())
-        .limit(_MOST_MOVES)
+        .limit(_MOST_MOVES + 1)
     ).all()
-    return Aliases(
-        [AliasMove(alias=m.alias, asset=m.asset, version=m.version, removed=m.removed, by=m.by, at=m.at) for m in moves]
-    )
+    found = [
+        AliasMove(alias=m.alias, asset=m.asset, version=m.version, removed=m.removed, by=m.by, at=m.at) for m in moves
+    ]
+    return Aliases(found[:_MOST_MOVES], truncated=len(found) > _MOST_MOVES)
 
 
 def restore(connection: sa.Connection, asset: Asset, move: Mapping[str, Any]) -> None:

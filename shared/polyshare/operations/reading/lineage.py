@@ -107,7 +107,10 @@ def listing(
         names = [*(condition.name for condition in conditions), *([by] if by else []), *show]
         fields = search.shown(connection, page, names) if names else {}
     listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
-    return Listing(listed, _cursor(page[-1]) if len(rows) > size and not (by or view.by) else None)
+    has_more = len(rows) > size
+    if by or view.by:
+        return Listing(listed, None, truncated=has_more)
+    return Listing(listed, _cursor(page[-1]) if has_more else None)
 
 
 def _matches(ports: Ports, q: str) -> sa.ColumnElement[bool]:
@@ -128,21 +131,30 @@ def lineage(ports: Ports, caller: Caller, reference: str) -> Lineage:
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, now)
         shown = ancestry(connection, caller, asset, now)
-        below = children(connection, caller, asset.id, now)
-    return Lineage(address=asset.address or "", assets=shown, children=below)
+        below, has_more = children(connection, caller, asset.id, now)
+    return Lineage(
+        address=asset.address or "", assets=shown, children=below, truncated=has_more or lacks_ancestors(shown)
+    )
 
 
-def children(connection: sa.Connection, caller: Caller, asset: str, now: float) -> list[Relative]:
-    """The readable assets that were made from an asset, oldest first."""
+def lacks_ancestors(family: Sequence[Relative]) -> bool:
+    """Whether `ancestry` stopped at one of its limits."""
+    known = {relative.address for relative in family}
+    return any(not known.issuperset(relative.parents) for relative in family if not relative.withheld)
+
+
+def children(connection: sa.Connection, caller: Caller, asset: str, now: float) -> tuple[list[Relative], bool]:
+    """The oldest readable assets that were made from an asset, and whether there are more."""
     below = find_assets(
         connection,
         sa.select(assets)
         .join(parents, parents.c.asset == assets.c.id)
         .where(parents.c.parent == asset, readable(caller, now), assets.c.state.not_in(UNACKNOWLEDGED))
         .order_by(assets.c.created)
-        .limit(_MAX_RELATIVES),
+        .limit(_MAX_RELATIVES + 1),
     )
-    return _relatives(connection, caller, [(child, True) for child in below])
+    listed = _relatives(connection, caller, [(child, True) for child in below[:_MAX_RELATIVES]])
+    return listed, len(below) > _MAX_RELATIVES
 
 
 def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> list[Relative]:

@@ -19,6 +19,7 @@ from polyshare.operations.governance.erasure import ERASURE_COMPLETE, has_stage
 from polyshare.operations.rule import BY_READER, is_offered, readable, reader, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
+_MOST_JOBS = 1000
 _ENDS = (*COMPLETE, State.FAILED)
 
 
@@ -120,15 +121,16 @@ def queue(ports: Ports, caller: Caller) -> Queue:
         .join(_PLACES, _PLACES.c.id == jobs.c.id, isouter=True)
         .where(jobs.c.state.in_(STARTED))
         .order_by(_PLACES.c.place.nulls_first(), jobs.c.created)
-        .limit(1000)
+        .limit(_MOST_JOBS + 1)
     )
     with ports.catalogue.reading() as connection:
         rows = connection.execute(found).all()
     return Queue(
         [
             QueuedJob(r.organisation, r.action, r.state, r.created, r.place, *((r.id, r.name) if r.shown else ()))
-            for r in rows
-        ]
+            for r in rows[:_MOST_JOBS]
+        ],
+        truncated=len(rows) > _MOST_JOBS,
     )
 
 

@@ -26,4 +26,6 @@ def card_html(ports: Ports, caller: Caller, asset: str, paths: Container[str]) -
     )
     problem = card.problem and f'<p class="bad">{escape(card.problem)}</p>'
     text = MarkdownIt("commonmark", {"html": False}).enable("table").disable("image").render(card.markdown[:_SHOWN])
+    if len(card.markdown) > _SHOWN:
+        text += f'<p class="quiet">This is only the beginning of {path}. The tab Files has all of it.</p>'
     return problem + str(text) + (fields and f"<dl>{fields}</dl>")

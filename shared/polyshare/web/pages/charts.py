@@ -62,7 +62,7 @@ def curves(log: str) -> list[Curve]:
         for name, value in step.items():
             if name not in ("epoch", "step", "iteration"):
                 values.setdefault(name, []).append(value)
-    return [_curve(name, found) for name, found in values.items() if len(found) > 1][:12]
+    return [_curve(name, found) for name, found in values.items() if len(found) > 1]
 
 
 def _curve(name: str, values: Sequence[float]) -> Curve:

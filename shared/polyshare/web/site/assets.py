@@ -13,7 +13,7 @@ from polyshare.operations.governance import govern
 from polyshare.operations.reading.content import each_file
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
-from polyshare.operations.reading.lineage import children, listing
+from polyshare.operations.reading.lineage import children, lacks_ancestors, listing
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
 from polyshare.verify.document import content_of, data_report, facts, files_of
@@ -23,7 +23,7 @@ from polyshare.web.route import Answer, Call
 
 QUERY = ("tab", "part", "q", "start")
 _TABS = ("card", "files", "training", "onnx", "lineage", "settings")
-_FILES = 100  # on one page
+_FILES, _CURVES = 100, 12  # on one page
 _LOG, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes that are read, characters that are shown
 
 
@@ -75,10 +75,10 @@ def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bo
 
 def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
     with call.ports.catalogue.reading() as connection:
-        made_from_it = children(connection, call.caller, status.id, call.ports.clock.now())
-    versions = []
+        made_from_it, has_more_children = children(connection, call.caller, status.id, call.ports.clock.now())
+    versions = api.Listing([], None)
     if status.name:
-        versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name).assets
+        versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name)
     translation = next(
         (one for one in made_from_it if one.id == status.translation and one.state == "translated"), None
     )
@@ -93,8 +93,11 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
         "generations": views.generations(document.lineage, document.address),
         "children": made_from_it,
-        "versions": versions,
-        "version_summaries": summaries(call.ports, versions),
+        "has_more_children": has_more_children,
+        "has_more_ancestors": lacks_ancestors(document.lineage),
+        "versions": versions.assets,
+        "has_more_versions": versions.cursor is not None,
+        "version_summaries": summaries(call.ports, versions.assets),
         "translation": translation,
         "runnable": status if trial.model_of(document) else translation,
     }
@@ -139,8 +142,11 @@ def _training(call: Call, status: api.Status) -> dict[str, Any]:
     if status.finished and status.report:
         whole, evaluation = report("run.log"), report("evaluation.json")
     log = whole.decode(errors="replace") or status.log_tail
+    curves = charts.curves(log)
     return {
-        "curves": charts.curves(log),
+        "curves": curves[:_CURVES],
+        "other_curves": len(curves[_CURVES:]),
+        "are_curves_cut": len(whole) == _LOG,
         "evaluation": charts.evaluation(evaluation) if evaluation else None,
         "log": (status.log_tail if len(whole) == _LOG else log)[-_LOG_SHOWN:],
         "has_log_file": bool(whole),

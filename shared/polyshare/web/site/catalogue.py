@@ -34,10 +34,9 @@ def home(call: Call) -> Answer:
         return Answer(303, Redirect(pages.path_of(text)))
     if re.fullmatch("0x[0-9a-fA-F]{40}", text):
         return Answer(303, Redirect(pages.path_of(at_address(call.ports, call.caller, text).id)))
-    start, sort = call.integer("start", 0, maximum=10_000), chosen["sort"]
+    start = call.integer("start", 0, maximum=10_000)
     found = _search(call, text, chosen, start)
     known = summaries(call.ports, found.assets)
-    is_full = bool(sort) and len(found.assets) == _ROWS
     values = {
         "found": found,
         "words": chosen["q"],
@@ -45,7 +44,7 @@ def home(call: Call) -> Answer:
         "kinds": [one.label for one in Kind],
         "states": list(STATES),
         "chosen": {name: value for name, value in chosen.items() if value and name not in ("cursor", "start")},
-        "next_page": {"cursor": found.cursor} if found.cursor else {"start": start + _ROWS} if is_full else {},
+        "next_page": {"cursor": found.cursor} if found.cursor else {"start": start + _ROWS} if found.truncated else {},
         "summaries": known,
         "columns": _columns(found.assets, known),
     }
