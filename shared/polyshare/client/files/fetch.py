@@ -121,8 +121,9 @@ class _Fetch:
         supply = Supply(self.endpoint, earlier, self.found, wanted)
 
         self._check_documents(saved, supply)
-        self._plan(self.found, wanted, supply.claimed())  # the refusals that need no transfer
-        supply.read_back(Remote(self.endpoint, self.document.id), self.progress)
+        if claimed := supply.claimed():
+            self._plan(self.found, wanted, claimed)  # the refusals that need no transfer
+            supply.read_back(Remote(self.endpoint, self.document.id), self.progress)
         planned = self._plan(self.found, wanted, supply.confirmed())
         self._stage(planned, partial)
 
