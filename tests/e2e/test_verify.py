@@ -46,3 +46,16 @@ def test_failed_version_is_not_newer_and_revoked_source_is_reported(stack: Machi
     stack.polyshare("verify", str(tmp_path), "--allow-revoked")
     fetched = stack.polyshare("fetch", "local/tainted@1", "-o", str(tmp_path))
     assert "REVOKED sources: dataset local/poisoned@1" in fetched.stderr
+
+
+def test_proof_does_not_replace_the_list_of_a_fetched_folder(stack: Machine, tmp_path: Path) -> None:
+    (tmp_path / "rows").mkdir()
+    with stack.client() as client:
+        for count in (100, 101):
+            for number in range(count):
+                (tmp_path / f"rows/{number}.txt").write_text(str(number))
+            client.add_dataset(tmp_path / "rows", name="proven-packs")
+        client.fetch("local/proven-packs@1", tmp_path / "copy")
+        refused = stack.polyshare("prove", "local/proven-packs@2", "-o", str(tmp_path / "copy/2.proof"), expect=1)
+        assert "is a fetched folder" in refused.stderr
+        assert client.verify(tmp_path / "copy").verdict == "verified"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -15,6 +16,7 @@ from polyshare.errors import Invalid
 if TYPE_CHECKING:
     from polyshare.api import Disclosure
     from polyshare.client import Client
+    from polyshare.domain.listing import Listing
     from polyshare.ports import TrustRoot
     from polyshare.verify import Report
 
@@ -86,7 +88,6 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
     import msgspec
 
     from polyshare.client.files.fetch import choose
-    from polyshare.domain.listing import write
     from polyshare.domain.manifest import LIST
     from polyshare.errors import Conflict
     from polyshare.verify.document import files_of, manifest_of, only
@@ -100,8 +101,7 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
             document = only(document, listing, choose(listing, paths).__contains__)
         file = output or Path(f"{document.name or document.id}.proof")
         if manifest_of(files_of(document)).is_packed:
-            with file.with_name(LIST).open("wb") as target:
-                write(client.files(document), target)
+            _write_list(client.files(document), file.with_name(LIST))
             out.note(f"keep {file.with_name(LIST)} with it: the list of the files")
     data = msgspec.json.encode(document)
     file.write_bytes(data)
@@ -111,6 +111,22 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
         following(f"polyshare verify FILE --proof {shlex.quote(str(file))} --offline")
 
     out.answer({"file": str(file), "bytes": len(data), "id": document.id}, print_text)
+
+
+def _write_list(listing: Listing, path: Path) -> None:
+    """Raises Conflict if the folder is a working copy, which needs its own list of files."""
+    from polyshare.domain.listing import write
+    from polyshare.errors import Conflict
+    from polyshare.verify.document import DOCUMENT
+
+    data = io.BytesIO()
+    write(listing, data)
+    if path.is_file() and path.read_bytes() == data.getvalue():
+        return
+    if path.with_name(DOCUMENT).exists():
+        raise Conflict(f"{path.parent} is a fetched folder with other files: write the proof elsewhere, with -o")
+    path.unlink(missing_ok=True)  # it may be a link
+    path.write_bytes(data.getvalue())
 
 
 @click.command()
