@@ -329,7 +329,8 @@ def test_check_finds_no_damage_from_outside_and_inside(user: User) -> None:
     given = {name: os.environ[name] for name in ("KUBECONFIG", "PATH")}
     outside = json.loads(user.polyshare("check", "--cluster", "--namespace", NAMESPACE, "--json", environ=given).stdout)
     assert outside["objects"] > 0
-    pod = get("-n", NAMESPACE, "pods", "-l", "serving.knative.dev/service=anchor")["items"][0]["metadata"]["name"]
+    user.verified(asset)  # wakes fetch_asset
+    pod = get("-n", NAMESPACE, "pods", "-l", "serving.knative.dev/service=fetch-asset")["items"][0]["metadata"]["name"]
     command = "python", "-m", "polyshare.cli", "check", "--json"
     inside = json.loads(kubectl("-n", NAMESPACE, "exec", pod, "-c", "function", "--", *command))
     assert (inside["damage"], inside["objects"]) == ([], outside["objects"])

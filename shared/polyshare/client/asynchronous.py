@@ -106,6 +106,8 @@ class AsyncClient:
     cancel = _awaitable(Client.cancel)
     impact = _awaitable(Client.impact)
     revoke = _awaitable(Client.revoke)
+    prune = _awaitable(Client.prune)
+    usage = _awaitable(Client.usage)
     erase = _awaitable(Client.erase)
     audit = _awaitable(Client.audit)
     add_webhook = _awaitable(Client.add_webhook)

@@ -11,7 +11,7 @@ from polyshare.domain.metadata import Scalar
 Fields = Mapping[str, Scalar]
 
 # The registry sets these for each version.
-_OF_THE_RECORD = "name", "version", "organisation", "registrant", "kind", "files", "bytes", "trained_by_platform"
+DERIVED = ("name", "version", "organisation", "registrant", "kind", "files", "bytes", *migrated.FIELDS)
 _SIGNATURE = "signature"  # it covers all metadata of one version
 # These say how exactly these files were made, so they would be false for others.
 _OF_THE_FILES = "origin_commit", "commit_message", "commit_description"
@@ -20,7 +20,7 @@ _OF_THE_RUN = "mlflow_", "metric_", "parameter_"  # prefixes
 
 def stated(fields: Fields) -> dict[str, Scalar]:
     """The fields that a version with the same files inherits."""
-    return without(fields, (*_OF_THE_RECORD, *migrated.FIELDS, _SIGNATURE))
+    return without(fields, (*DERIVED, "trained_by_platform", _SIGNATURE))
 
 
 def lasting(fields: Fields) -> dict[str, Scalar]:

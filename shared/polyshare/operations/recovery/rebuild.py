@@ -19,6 +19,7 @@ from polyshare.catalogue.jobs import JobState, add_job
 from polyshare.catalogue.tables import assets, files, grants, idempotency, inbox_drops, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Kind, State
+from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
@@ -31,7 +32,6 @@ from polyshare.operations.governance import aliases, attestations
 from polyshare.operations.governance.following import restore_visibilities
 from polyshare.operations.governance.recall import REGISTRY, forget, queue_revocation
 from polyshare.operations.jobs.results import queue_result
-from polyshare.operations.registration.declare import DERIVED
 from polyshare.operations.registration.register import queue_registration
 from polyshare.operations.registration.translations import was_translated
 from polyshare.ports import AssetState

@@ -26,9 +26,9 @@ from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, idempotency, parents, stages
 from polyshare.context import Ports
-from polyshare.domain import migrated
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import hash_bytes
+from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, TooLarge
@@ -40,8 +40,6 @@ from polyshare.operations.storage.room import check_declared, check_disk
 from polyshare.operations.uploads.reuse import reusable
 from polyshare.operations.uploads.session import open_upload
 
-# Fields that the registry sets.
-DERIVED = ("name", "version", "organisation", "registrant", "kind", "files", "bytes", *migrated.FIELDS)
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
 
 # Built once: SQLAlchemy takes as long to build a statement as to run it.

@@ -12,12 +12,12 @@ from polyshare.api import AssetDocument, Relative
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
+from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.listing import Listing
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, NotFound
 from polyshare.operations.reading.fetch_asset import read_file
-from polyshare.operations.registration.declare import DERIVED
 from polyshare.verify.document import facts, files_of, signed_by
 from polyshare.verify.signature import FIELD, fingerprint
 from polyshare.web.pages.card import card_html

@@ -8,9 +8,8 @@ import pytest
 from polyshare.cli import main
 from polyshare.client.next_metadata import fields_of
 from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.domain.inheritance import stated
+from polyshare.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
-from polyshare.operations.registration.declare import DERIVED
 from polyshare.transport import packs
 from tests.support.folders import Meanwhile, read, write
 
