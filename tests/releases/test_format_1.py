@@ -47,6 +47,7 @@ def test_embedded_registry_on_sqlite(tmp_path: Path) -> None:
         check_upgraded(registry, before)
         check_commands(registry, before)
         check_proofs(registry, before)
+        assert registry.new.json("check")["damage"] == []
 
 
 def test_cluster_on_postgresql(tmp_path: Path, postgres: Any) -> None:

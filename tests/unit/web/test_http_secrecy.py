@@ -82,8 +82,9 @@ def test_content_search_requires_read_access(http: HttpWorld) -> None:
     held = http.world.dataset({"a.csv": SECRET}, visibility="private")
     root = http.call("fetch_asset", "GET", f"/{held.id}").json["content"]["root"]
     assert [a["id"] for a in http.call("catalogue", "GET", f"/content/{root}").json["assets"]] == [held.id]
+    nothing = {"assets": [], "cursor": None, "truncated": False}
     for caller in (STRANGER, COLLEAGUE, ANONYMOUS):
-        assert http.call("catalogue", "GET", f"/content/{root}", caller=caller).json == {"assets": [], "cursor": None}
+        assert http.call("catalogue", "GET", f"/content/{root}", caller=caller).json == nothing
 
 
 def test_declaring_known_and_unknown_data_gets_the_same_response(http: HttpWorld) -> None:

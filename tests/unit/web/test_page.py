@@ -111,7 +111,8 @@ def test_asset_without_files_has_a_page(http: HttpWorld) -> None:
     assert "Uploading" in get(http, f"/assets/{uploading}").body.decode()
 
 
-def test_model_is_tried_on_rows_whose_reading_is_noted(http: HttpWorld) -> None:
+def test_model_is_tried_on_rows_whose_reading_is_noted(tmp_path: Path) -> None:
+    http = HttpWorld(tmp_path, seed="tried")  # a process notes each reader of an id only once an hour
     files = {"model.onnx": b"?", "certificate.json": b"{}", "rows.csv": b"width,kind\n3,1\n"}
     dataset = http.world.dataset(files, visibility="organisation")
     reply = get(http, f"/assets/{dataset.id}/try", READER)

@@ -33,7 +33,8 @@ _THREADS = 4
 _PAGE = 500  # rows
 _REGISTERED = assets.c.record.is_not(None) & assets.c.state.not_in(UNACKNOWLEDGED)
 _LIVE_FILES = sa.select(files).join(assets, assets.c.id == files.c.asset).where(_REGISTERED, assets.c.erased.is_(None))
-_NO_DAMAGE = ("revocation", SOURCES, "lineage")  # a revocation is intended, and an ancestor gets a check of its own
+# A revocation is intended, a wrong signature is its registrant's fault, and an ancestor gets a check of its own.
+_NO_DAMAGE = ("revocation", SOURCES, "signature", "lineage")
 
 
 class Damage(msgspec.Struct, frozen=True):

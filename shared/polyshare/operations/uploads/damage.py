@@ -18,11 +18,10 @@ import sqlalchemy as sa
 from polyshare.catalogue.tables import files, stages
 from polyshare.context import Ports
 from polyshare.domain import decoding
-from polyshare.domain.hashing import SMALLEST_PART, Digest
+from polyshare.domain.hashing import SMALLEST_PART, Digest, part_range
 from polyshare.errors import Mismatch, NotFound, Unavailable
 from polyshare.operations.uploads.blobs import is_of_pack, parts_key
 from polyshare.ports import Bucket, Head, Store
-from polyshare.transport import packs
 
 DAMAGED = "damaged"  # a stage; its detail is the path of the file
 IS_MARKED = sa.exists().where(
@@ -46,38 +45,37 @@ class Blob:
         """From a row of `files`, or its document in the journal. Raises Invalid."""
         return cls(file["key"], Digest.parse(file["digest"], file["size"], file["parts_root"]))
 
-    @property
-    def sha256(self) -> bytes:
-        """The SHA-256 of its bytes. A pack's digest is that of its files, and its key ends in that of its bytes."""
-        return bytes.fromhex(self.key.rpartition("-")[2]) if is_of_pack(self.key) else self.digest.sha256
-
 
 def read_damage(store: Store, blob: Blob, on_piece: Callable[[bytes], object] = lambda piece: None) -> str | None:
-    """Read a whole blob, and return what is wrong with it. Raises Unavailable if the store does not answer."""
+    """Read a whole blob, and return what is wrong with it. Raises Unavailable if the store does not answer.
+
+    A large blob is compared with the digests of its parts. Its own digest is only the registrant's claim, and a wrong
+    claim must not stop a backup.
+    """
     head = store.head(Bucket.BLOBS, blob.key)
     if problem := _size_damage(head, blob) or _parts_damage(store, blob):
         return problem
-    whole = hashlib.sha256()
     try:
-        for piece in pieces(store, Bucket.BLOBS, blob.key, blob.digest.size):
-            whole.update(piece)
-            on_piece(piece)
-            if is_of_pack(blob.key):  # it has one piece
-                packs.check(piece, blob.digest.sha256)
+        for number, expected in enumerate(_parts(store, blob), 1):
+            found = hashlib.sha256()
+            for piece in pieces(store, Bucket.BLOBS, blob.key, *part_range(blob.digest.size, number)):
+                found.update(piece)
+                on_piece(piece)
+            if found.digest() != expected:
+                return CHANGED
     except NotFound:
         return MISSING
-    except Mismatch:
-        return CHANGED
     except Unavailable:
         store.head(Bucket.BLOBS, blob.key)  # raises if it is the store that fails, and not this object
         return "can't be read"
-    return None if whole.digest() == blob.sha256 else CHANGED
+    return None
 
 
-def pieces(store: Store, bucket: Bucket, key: str, size: int) -> Iterator[bytes]:
-    """The bytes of an object, 16 MiB at a time. Raises NotFound."""
-    for start in range(0, size, SMALLEST_PART):
-        yield store.get_range(bucket, key, start, min(SMALLEST_PART, size - start))
+def pieces(store: Store, bucket: Bucket, key: str, start: int, length: int) -> Iterator[bytes]:
+    """A range of an object, 16 MiB at a time. Raises NotFound."""
+    end = start + length
+    for position in range(start, end, SMALLEST_PART):
+        yield store.get_range(bucket, key, position, min(SMALLEST_PART, end - position))
 
 
 def find_damaged(store: Store, blobs: Collection[Blob], read_bytes: int) -> set[str]:
@@ -137,10 +135,11 @@ def _noted_damage(store: Store, blob: Blob) -> str | None:
     assert head is not None
     if head.sha256 is None:  # so are the large files of Hugging Face's clients, whose ETag counts their parts
         return None if "-" in head.etag else CHANGED
-    if blob.digest.parts == 1:
-        expected = b64encode(blob.sha256).decode()
+    parts = _parts(store, blob)
+    if len(parts) == 1:
+        expected = b64encode(parts[0]).decode()
     else:
-        expected = f"{b64encode(hashlib.sha256(b''.join(_parts(store, blob))).digest()).decode()}-{blob.digest.parts}"
+        expected = f"{b64encode(hashlib.sha256(b''.join(parts)).digest()).decode()}-{len(parts)}"
     return None if head.sha256 == expected else CHANGED
 
 
@@ -166,5 +165,10 @@ def _parts_damage(store: Store, blob: Blob) -> str | None:
 
 
 def _parts(store: Store, blob: Blob) -> list[bytes]:
+    """The SHA-256 of each part. A pack's digest is that of its files, and its key ends in that of its bytes."""
+    if is_of_pack(blob.key):
+        return [bytes.fromhex(blob.key.rpartition("-")[2])]
+    if blob.digest.parts == 1:
+        return [blob.digest.sha256]
     listed = decoding.decode(store.get(Bucket.BLOBS, parts_key(blob.key)), list[str])
     return [bytes.fromhex(digest) for digest in listed]

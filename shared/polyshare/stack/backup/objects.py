@@ -63,7 +63,7 @@ class Copier:
         whole = sha256()
         try:
             with self._draft(bucket) as file:
-                for piece in pieces(self._store, bucket, listed.key, listed.size):
+                for piece in pieces(self._store, bucket, listed.key, 0, listed.size):
                     whole.update(piece)
                     file.write(piece)
                 path, size = f"{OBJECTS}/{bucket}/{whole.hexdigest()}", file.tell()

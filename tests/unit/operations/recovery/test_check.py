@@ -108,6 +108,15 @@ def test_list_of_parts_is_checked_and_repaired(world, harm):
     assert damage(world) == []
 
 
+def test_false_claims_of_a_registrant_are_no_damage(world):
+    """Else any publisher could stop all backups and restores."""
+    large = Files({"a.bin": LARGE})
+    listed = [{**file, "digest": "sha256:" + "0" * 64} for file in large.listed()]
+    world.register("register_dataset", "/", {"files": listed, "metadata": {"signature": "forged"}}, large)
+    world.settle()
+    assert damage(world) == []
+
+
 def test_pack_is_checked_and_repaired(world, tmp_path):
     (tmp_path / "rows").mkdir()
     for number in range(120):
