@@ -144,6 +144,7 @@ def test_backup_replaces_no_other_and_damage_is_named(machine, stack):
 
     (blob,) = (path for path in (home / "older/objects/blobs").rglob("*") if path.is_file())
     blob.write_text("precioux")
+    (folder / "backup.json").write_text("{")  # its copy still protects that backup
     lose_disk(machine)
     assert "local/first@1: a.csv does not match its digest" in machine.polyshare("check", "older", expect=1).stdout
     assert "local/first@1: a.csv" in machine.polyshare("restore", "older", expect=1).stderr
@@ -151,7 +152,9 @@ def test_backup_replaces_no_other_and_damage_is_named(machine, stack):
     assert machine.json("restore", "older", "--allow-damaged")["damage"][0]["subject"] == "local/first@1"
     machine.up()
 
+    assert machine.json("status", "local/first")["stages"][-1]["stage"] == "damaged"
     assert "local/second@1" in machine.polyshare("backup", "backup", expect=1).stderr
+    shutil.copy(folder / "backup.copy.json", folder / "backup.json")
     assert "local/first@1: a.csv is missing" in machine.polyshare("backup", "new", expect=1).stderr
     assert len(intact_assets(folder)) == 2
     register(machine, "again", "precious")
@@ -207,8 +210,14 @@ def test_way_forward_after_a_restore_that_lost_records(machine):
         for name in ("kept", "new"):
             assert "the operator's key and 1 of 1 witnesses\n" in verify(name)
         assert "in a log that was replaced since" in verify("kept", "--offline")
+        assert "has lost this asset" in verify("lost", expect=1)
         assert verify("recalled", expect=1).startswith("REVOKED")
         machine.polyshare("audit-ledger", environ=member)
         assert "You accepted a rewrite" in machine.polyshare("trust", "show", environ=member).stdout
         assert "nothing to accept" in machine.polyshare("trust", "accept", environ=member).stdout
         witness.shutdown()
+    (journal,) = (home / "backup").glob("registry-*/ledger/journal")
+    for path in (journal, *journal.parent.glob("checkpoint-*")):
+        path.unlink()
+    refused = machine.polyshare("restore", "backup", "--allow-damaged", "--data", "other", expect=1)
+    assert "lacks the registry's contracts" in refused.stderr

@@ -67,8 +67,9 @@ def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) ->
 
 def _print_losses(done: Restored) -> None:
     for one in done.damage:
-        echo(f"{style('not restored', fg='red')}  {one}")
-    echo("Everything after that time is lost: new assets, results, aliases, and changes of access.")
+        echo(f"{style('damaged', fg='red')}  {one}")
+    echo("Any later changes are lost: new assets, results, aliases, and changes of access.")
+    echo("The numbers of lost versions will be used again.")
     echo("Repeat later revocations and erasures, and revoke tokens again. Unfinished uploads must start again.")
     if done.counts["rerun"]:
         echo(f"Unfinished jobs that will run again: {done.counts['rerun']}.")

@@ -97,6 +97,7 @@ def new_log(out: Output, data: str | None) -> None:
         echo("1. Have each witness sign this key instead of the old one (polyshare witness run KEY).")
         echo("2. Start the registry. polyshare witness list shows which witnesses sign.")
         echo("3. Have each user run polyshare trust accept.")
+        echo("4. Publish the new trust root, from polyshare trust show --json.")
 
     out.answer({"key": log.key.text}, print_text)
 

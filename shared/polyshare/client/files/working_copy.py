@@ -89,7 +89,8 @@ def overwritten_by_save(
         if asset is None or (folder / DOCUMENT).is_symlink():
             problems[DOCUMENT] = f"{folder / DOCUMENT} is a symbolic link, or not the document of an asset"
         elif asset != document.id and not is_version(before, document):
-            problems[DOCUMENT] = f"{folder} contains asset {asset}"
+            named = f" ({before.organisation}/{before.name})" if before and before.name else ""
+            problems[DOCUMENT] = f"{folder} contains asset {asset}{named}, whose files would stay among the new ones"
         elif asset != document.id and not is_registered(asset):
             problems[DOCUMENT] = (
                 f"{folder} may be the only copy of asset {asset}, which this registry doesn't have or doesn't show you"
@@ -142,7 +143,7 @@ def _asset_of(folder: Path) -> str | None:
 
 
 def _advice(problem: str) -> str:
-    return f"{problem}: choose another folder (-o), or overwrite it (--force)"
+    return f"{problem}: choose another folder (-o), or fetch into it anyway (--force)"
 
 
 def _needs_list(document: AssetDocument | None) -> bool:

@@ -19,7 +19,7 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.changes import Changes
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
-from polyshare.ports import Log, Validators
+from polyshare.ports import Log, TrustRoot, Validators
 from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
@@ -237,12 +237,7 @@ class Reading(Queries):
         since = finality.block if isinstance(finality, Validators) else 0
         memory = Memory(finality.key) if isinstance(finality, Log) else None
         query = {"pinned": since, "logged": memory.size if memory else 0}
-        try:
-            proof = self._endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
-        except NotFound:
-            if pinned and memory and address != (registry := f"0x{pinned.registry.hex()}"):
-                self.prove(registry)  # raises if a rewrite of the ledger is the cause
-            raise
+        proof = self._endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
         if memory and proof.log:
             memory.extend(proof.log, Header(proof.block.header))
         return proof
@@ -311,7 +306,11 @@ class Reading(Queries):
             return node_source(profile.rpc, root)
 
         def prove(document: api.AssetDocument) -> api.LedgerProof:
-            proof = self._prove_asset(document.address)
+            try:
+                proof = self._prove_asset(document.address)
+            except NotFound:
+                self._check_not_lost(document, root)
+                raise
             with suppress(PolyshareError):  # the document may be older than attestations and revocations
                 current = self.document(document.id)
                 document.attestations, document.revoked = current.attestations, current.revoked or document.revoked
@@ -321,6 +320,16 @@ class Reading(Queries):
             return proof
 
         return ProofSource(prove)
+
+    def _check_not_lost(self, document: api.AssetDocument, root: TrustRoot | None) -> None:
+        """Raises Rewritten if a document has a proof from an embedded ledger that now lacks its contract."""
+        from polyshare.verify.proof import Rewritten
+
+        if root is None or not isinstance(root.finality, Log) or document.proof is None:
+            return
+        if document.chain.registry.lower() == f"0x{root.registry.hex()}":
+            self.prove(document.chain.registry)  # raises if this is not that ledger
+            raise Rewritten("the registry's ledger has lost this asset, such as by a restore: register its files again")
 
 
 def _is_anchored(document: api.AssetDocument) -> bool:

@@ -1,6 +1,7 @@
 """The folder of a backup.
 
     backup.json                       the index. Replacing it commits a backup; files that it doesn't name are leftovers
+    backup.copy.json                  the same, written next: without an index, no object could be found
     backup.lock                       locked while the folder is in use; has the address of the registry's contract
     registry-<random>/                ledger, keys and database, as in a data folder
     objects/blobs/<key>               a blob never changes, so consecutive backups share its file
@@ -27,7 +28,7 @@ from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
 from polyshare.ports import Bucket, Head, Listed
 from polyshare.stack.layout import Layout, read_json
 
-INDEX, LOCK, OBJECTS = "backup.json", "backup.lock", "objects"
+INDEX, INDEX_COPY, LOCK, OBJECTS = "backup.json", "backup.copy.json", "backup.lock", "objects"
 STATE = "registry"  # the name of the state's folder up to format 3, and its beginning since
 _LAST_CHARACTER = chr(0x10FFFF)
 
@@ -68,15 +69,16 @@ class Backup:
 
     folder: Path
     index: Index
+    index_name: str = INDEX  # of the file that it was read from
 
     @classmethod
     def find(cls, folder: Path) -> Backup | None:
-        """None if the folder has no backup. Raises Invalid if its index is damaged."""
-        if (folder / INDEX).exists():
-            try:
-                return cls(folder, decoding.decode((folder / INDEX).read_bytes(), Index))
-            except (msgspec.MsgspecError, UnicodeError) as error:
-                raise Invalid(f"{folder / INDEX}, the index of the backup, is damaged: {error}") from error
+        """None if the folder has no backup. Raises Invalid if both copies of its index are lost."""
+        for name in (INDEX, INDEX_COPY):
+            with suppress(FileNotFoundError, msgspec.MsgspecError, UnicodeError):
+                return cls(folder, decoding.decode((folder / name).read_bytes(), Index), name)
+        if (folder / INDEX).exists() or (folder / INDEX_COPY).exists():
+            raise Invalid(f"{folder} has a backup that can't be restored: neither {INDEX} nor {INDEX_COPY} is intact")
         if any((folder / STATE / name).exists() for name in ("ledger", "secrets", "trust_root.json")):
             return cls(folder, _index_of_format_3(folder))
         return None

@@ -30,7 +30,7 @@ def check_same_registry(folder: Path, old: Backup | None, registry: str) -> None
     """Raises Conflict if the folder has another registry's backup, even an unfinished one."""
     owner = old.index.registry if old else (folder / LOCK).read_text()
     if owner and owner != registry:
-        raise Conflict(f"{folder} has the backup of another registry ({owner})")
+        raise Conflict(f"{folder} has the backup of another registry ({owner}), which you may want to restore")
 
 
 def check_not_newer(old: Backup, new: Backup, entries: dict[str, Entry]) -> None:

@@ -27,11 +27,16 @@ from polyshare.stack.formats import check_format
 from polyshare.stack.layout import read_json
 from polyshare.transport.progress import Progress
 
-_ESSENTIAL = (  # a restore would go on without these, as another registry or with other keys
-    *FILES,
-    *("catalogue.sqlite", "ledger/journal", "ledger/owner.key", "ledger/writer.key", "ledger/log/log.key"),
-    *("secrets/issuer.jwk", "secrets/inbox_seed"),
-)
+LEDGER = "the ledger's copy"  # the subject of a damage that no restore can overcome
+_EFFECTS = {  # of restoring without a file
+    "catalogue.sqlite": "the catalogue is rebuilt, but the audit log, machines' tokens and webhooks are lost",
+    "ledger/journal": "records since the ledger's last checkpoint are written again",
+    "ledger/owner.key": "the ledger's writers can't be changed",
+    "ledger/writer.key": "nothing can be written to the ledger",
+    "ledger/log/log.key": "the log gets another key, which every user and witness has to pin",
+    "secrets/issuer.jwk": "everybody has to be invited again",
+    "secrets/inbox_seed": "the keys of inboxes change",
+}
 _MOST_LINES = 20  # in a message
 
 
@@ -57,8 +62,8 @@ def inspect(
         with _temporary_registry(backup) as ports:
             rebuild_from(ports, [(entry.registration, entry.changes) for entry in entries.values()])
             damage += check(ports, checked, progress, on_step)
-    except Misconfigured as error:
-        damage.append(Damage("the ledger", f"can't be opened, so no asset was checked: {error.message}"))
+    except Misconfigured:
+        damage.append(Damage(LEDGER, "lacks the registry's contracts, so this backup can't be checked or restored"))
     damaged_keys = {one.key for one in damage}
     damage = [_with_place(backup, one) for one in damage]
     blobs = {key: copy for key, copy in backup.index.objects[Bucket.BLOBS].items() if key not in damaged_keys}
@@ -85,11 +90,14 @@ def _with_place(backup: Backup, damage: Damage) -> Damage:
 def _check_files(backup: Backup) -> tuple[Backup, list[Damage]]:
     """Compare all files but the blobs with the index. Returns the backup without its damaged objects."""
     index, damage = backup.index, []
-    for copy in index.files:
-        if problem := copy_damage(backup.folder, copy):
-            damage.append(Damage(copy.path, problem))
-    unlisted = {f"{index.state}/{name}" for name in _ESSENTIAL} - {copy.path for copy in index.files}
-    damage += [Damage(path, "is missing") for path in sorted(unlisted)]
+    if backup.index_name != INDEX:
+        damage.append(Damage(INDEX, f"is missing or damaged; {backup.index_name} replaces it"))
+    problems: dict[str, str | None] = {f"{index.state}/{name}": "is missing" for name in (*FILES, *_EFFECTS)}
+    problems |= {copy.path: copy_damage(backup.folder, copy) for copy in index.files}
+    for path, problem in problems.items():
+        effect = _EFFECTS.get(path.removeprefix(f"{index.state}/"))
+        if problem:
+            damage.append(Damage(path, f"{problem}; without it, {effect}" if effect else problem))
     objects = {bucket: dict(copies) for bucket, copies in index.objects.items()}
     for bucket in (Bucket.JOURNAL, Bucket.INBOX):
         for key, copy in index.objects[bucket].items():
@@ -126,6 +134,7 @@ def _temporary_registry(backup: Backup) -> Iterator[Ports]:
         process = node.start(ledger)
         try:
             with closing(replace(build(settings), store=lambda: cast("Store", backup))) as ports:
+                ports.ledger().record_count()  # checks the contracts
                 yield ports
         finally:
             node.stop(process, ledger)

@@ -13,15 +13,18 @@ from hashlib import sha256
 from pathlib import Path
 from time import sleep
 
+from polyshare.bootstrap import build
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Conflict, Mismatch
 from polyshare.ledger.embedded.log import Standing
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.operations.recovery.check import Checked, Damage
 from polyshare.operations.registration.inbox_sources import MARKER, SINCE, SUCCESS, sources
+from polyshare.operations.uploads.damage import mark
 from polyshare.ports import Bucket, Store
+from polyshare.settings import Settings
 from polyshare.stack.backup.folder import Backup, locked
-from polyshare.stack.backup.inspect import inspect, listed, open_backup
+from polyshare.stack.backup.inspect import LEDGER, inspect, listed, open_backup
 from polyshare.stack.embedded.opened import opened
 from polyshare.stack.embedded.rebuild import rebuild_database
 from polyshare.stack.layout import Layout
@@ -52,9 +55,7 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
     with locked(folder, writing=False):
         say("checking the backup")
         backup, damage = inspect(open_backup(folder), Checked(), Silent())
-        if damage and not allow_damaged:
-            way_out = "Use another backup, or restore the rest with --allow-damaged"
-            raise Mismatch(f"nothing was restored, as the backup is damaged:\n{listed(damage)}\n{way_out}")
+        _refuse_damage(damage, allow_damaged)
         shutil.rmtree(draft.data, ignore_errors=True)
         shutil.copytree(backup.state.data, draft.data)
         if any(one.subject.endswith(draft.database.name) for one in damage):
@@ -67,15 +68,31 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
             drops = restore_inbox(ports.store(), backup, sleep)
             for bucket in Bucket:
                 ports.store().flush(bucket)
-    counts = rebuild_database(draft, say=say)
+    say("rebuilding the catalogue")
+    counts = rebuild_database(draft, say=lambda text: None)  # its messages are about a database that it replaces
     for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
         path.unlink()
     recognise(draft.database, drops, backup)
+    _mark_missing(draft, damage)
     for path in sorted(draft.data.iterdir(), key=lambda path: path == draft.trust_root):  # that one marks a registry
         path.rename(layout.data / path.name)
     draft.data.rmdir()
     witnesses = {witness.url: standing for witness, standing in NodeFolder.of(layout.data).log.ask_witnesses()}
     return Restored(counts, backup.index.time, damage, witnesses)
+
+
+def _refuse_damage(damage: Sequence[Damage], allow_damaged: bool) -> None:
+    refusal = f"nothing was restored, as the backup is damaged:\n{listed(damage)}\nUse another backup"
+    if any(one.subject == LEDGER for one in damage):
+        raise Mismatch(refusal)
+    if damage and not allow_damaged:
+        raise Mismatch(f"{refusal}, or restore the rest with --allow-damaged")
+
+
+def _mark_missing(draft: Layout, damage: Sequence[Damage]) -> None:
+    """So that the status of these assets shows it."""
+    with closing(build(Settings.read({"POLYSHARE_SETTINGS": str(draft.settings)}))) as ports:
+        mark(ports, {one.key for one in damage if one.key})
 
 
 def restore_inbox(store: Store, backup: Backup, pause: Callable[[float], None]) -> list[dict[str, str]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 import shutil
+import sqlite3
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -22,6 +23,7 @@ from polyshare.private_files import sync, write_private
 from polyshare.stack.backup import guard
 from polyshare.stack.backup.folder import (
     INDEX,
+    INDEX_COPY,
     LOCK,
     OBJECTS,
     STATE,
@@ -64,6 +66,8 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
     check_embedded(layout)
     registry = read_json(layout.trust_root)["registry"]
+    if folder.resolve().is_relative_to(layout.data.resolve()):
+        say(f"warning: {folder} is inside the data folder, and would be lost with it")
     os.umask(0o077)
     folder.mkdir(parents=True, exist_ok=True)
     guard.check_folder(folder)
@@ -77,14 +81,11 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
             (folder / LOCK).write_text(registry)
         with opened(layout, say) as ports:
             writer = _Writer(ports, layout, folder, old)
-            try:
+            with writer.discarded_after_error():
                 new, damage = writer.write(force, say)
                 if damage and not allow_damaged:
                     way_out = "Repair or erase these assets (see polyshare check), or use --allow-damaged"
                     raise Mismatch(f"no backup was made, as the registry is damaged:\n{listed(damage)}\n{way_out}")
-            except BaseException:
-                writer.discard()
-                raise
         _commit(new)
         (folder / LOCK).write_text(registry)
         _remove_leftovers(new)
@@ -112,9 +113,17 @@ class _Writer:
         new.index.objects[Bucket.INBOX] = self.copier.copy_bucket(Bucket.INBOX)
         return new, damage
 
-    def discard(self) -> None:
-        """Objects stay, so that the next backup need not copy them again."""
-        shutil.rmtree(self._state.data, ignore_errors=True)
+    @contextmanager
+    def discarded_after_error(self) -> Iterator[None]:
+        """Remove the new state. Objects stay, so that the next backup need not copy them again."""
+        try:
+            yield
+        except BaseException as error:
+            shutil.rmtree(self._state.data, ignore_errors=True)
+            if isinstance(error, OSError | sqlite3.Error):
+                problem = f"no backup was made in {self._folder}: {error}"
+                raise Conflict(f"{problem}. The previous one is intact; run this again to continue") from error
+            raise
 
     def _quiet_snapshot(self) -> tuple[Backup, dict[str, Entry]]:
         """If possible, one whose ledger has all records of its journal. A restore then writes no record again."""
@@ -130,7 +139,7 @@ class _Writer:
     def _snapshot(self) -> tuple[Backup, dict[str, Entry]]:
         """Copy the state and then the journal, which decides what the backup has."""
         began = time.time()
-        self.discard()
+        shutil.rmtree(self._state.data, ignore_errors=True)  # of an earlier attempt
         copy_state(self._ports, self._layout, self._state)
         files = [
             Copy(path.relative_to(self._folder).as_posix(), path.stat().st_size, sha256_of(path))
@@ -164,7 +173,7 @@ def _overruled(force: bool, say: Say) -> Iterator[None]:
         yield
     except (Conflict, Invalid) as refusal:
         if not force:
-            way_out = "Restore that backup, back up into another folder, or replace it with --force"
+            way_out = "Back up into another folder, or destroy that backup with --force"
             raise Conflict(f"no backup was made: {refusal.message}. {way_out}") from refusal
         say(f"replacing the backup, although {refusal.message}")
 
@@ -174,8 +183,9 @@ def _commit(new: Backup) -> None:
     folders = [Path(path) for top in (new.state.data, new.folder / OBJECTS) for path, _, _ in os.walk(top)]
     for path in (*files_below(new.state.data), *folders, new.folder):
         sync(path)
-    write_private(new.folder / INDEX, msgspec.json.encode(new.index))
-    sync(new.folder)
+    for name in (INDEX, INDEX_COPY):
+        write_private(new.folder / name, msgspec.json.encode(new.index))
+        sync(new.folder)
 
 
 def _remove_leftovers(new: Backup) -> None:
@@ -183,7 +193,7 @@ def _remove_leftovers(new: Backup) -> None:
     for state in state_folders(new.folder):
         if state != new.state.data:
             shutil.rmtree(state)
-    for draft in new.folder.glob(f".{INDEX}.*"):
+    for draft in (*new.folder.glob(f".{INDEX}.*"), *new.folder.glob(f".{INDEX_COPY}.*")):
         draft.unlink()
     used = {new.folder / copy.path for copy in new.index.copies()}
     for path in sorted((new.folder / OBJECTS).rglob("*"), reverse=True):  # folders after their content
