@@ -70,4 +70,5 @@ else
   $engine push -q ${PUSH_ARGS:-} --digestfile "$context/digest" "$tag" "${to:-oci:$context/oci}"
   digest=$(cat "$context/digest")
 fi
+rm -rf "$context/app"  # several GB for PyTorch; the image has them now
 echo "${name:+${name%:*}@}$digest"
