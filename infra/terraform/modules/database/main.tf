@@ -85,7 +85,7 @@ locals {
               ports           = [{ containerPort = 5432 }]
               securityContext = merge(local.container_security, { runAsNonRoot = true })
               readinessProbe = {
-                exec          = { command = ["sh", "-c", "PATH=$PATH:$(echo /usr/lib/postgresql/*/bin) pg_isready -h 127.0.0.1 -q"] }
+                exec          = { command = ["sh", "-c", "PATH=$PATH:$(echo /usr/lib/postgresql/*/bin) pg_isready -h 127.0.0.1 -U polyshare -d polyshare -q"] }
                 periodSeconds = 5, timeoutSeconds = 5
               }
               resources = { requests = { cpu = "50m", memory = "256Mi" } }
