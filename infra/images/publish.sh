@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # publish.sh PREFIX [ENVIRONMENT…] — builds and pushes all images that a cluster needs, and prints them as variables for
-# Terraform. The environments are those of jobs: uv:sklearn, unless others are named; their translators come along.
+# Terraform. The environments are those of jobs: uv:sklearn and uv:torch, unless others are named. Their translators come
+# along, and so does the translator of ONNX files.
 #
-#   publish.sh registry.example.org/polyshare uv:sklearn uv:torch > images.tfvars.json
+#   publish.sh registry.example.org/polyshare uv:sklearn uv:boosting > images.tfvars.json
 #
 # The servers' images are copied from these, so that the cluster pulls from one registry; set a variable to "" to leave one
 # out: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
@@ -13,13 +14,13 @@ cd "$(dirname "$0")"
 export ENGINE=${ENGINE:-$(basename "$(command -v podman || command -v buildah || command -v docker)")}
 python=../../.venv/bin/python
 
-environments=$($python - "${@:-uv:sklearn}" <<'END'
+environments=$($python - "$@" <<'END'
 import sys
 from polyshare.translation.translators import GATE, TRANSLATORS
 
-wanted = list(dict.fromkeys(sys.argv[1:]))
+wanted = sys.argv[1:] or ["uv:sklearn", "uv:torch"]
 translators = [one.environment for one in TRANSLATORS if one.environment.replace("translator-", "") in wanted]
-print(*dict.fromkeys([*wanted, *translators, GATE]))
+print(*dict.fromkeys([*wanted, *translators, "uv:translator-onnx", GATE]))
 END
 )
 declare -A made
@@ -31,14 +32,17 @@ copy() {  # copy NAME SOURCE
   [ -n "$2" ] || return 0
   if [[ $ENGINE == *docker* ]]; then
     $ENGINE buildx imagetools create -t "$prefix/$1:$tag" "$2" >&2
-    made[$1]=$prefix/$1@$($ENGINE buildx imagetools inspect --format '{{.Manifest.Digest}}' "$prefix/$1:$tag")
+    # Without json, buildx before 0.33 ignores the template.
+    digest=$($ENGINE buildx imagetools inspect --format '{{json .Manifest.Digest}}' "$prefix/$1:$tag" | tr -d '"')
   else
     file=$(mktemp)
     $ENGINE pull -q ${PULL_ARGS:-} "$2" >&2
     $ENGINE push -q ${PUSH_ARGS:-} --digestfile "$file" "$2" "docker://$prefix/$1:$tag" >&2
-    made[$1]=$prefix/$1@$(cat "$file")
+    digest=$(cat "$file")
     rm "$file"
   fi
+  [[ $digest =~ ^sha256:[0-9a-f]{64}$ ]] || { echo "$ENGINE printed no digest for $prefix/$1:$tag: $digest" >&2; exit 1; }
+  made[$1]=$prefix/$1@$digest
 }
 copy postgres "${POSTGRES-docker.io/library/postgres:18}"
 copy seaweedfs "${SEAWEEDFS-docker.io/chrislusf/seaweedfs:4.48}"

@@ -120,7 +120,10 @@ resource "aws_iam_openid_connect_provider" "cluster" {
 }
 
 resource "aws_ecr_repository" "this" {
-  for_each = toset(["functions", "ledger", "gateway", "env-gate", "env-sklearn", "env-translator-sklearn"])
+  for_each = toset([
+    "functions", "ledger", "gateway", "env-gate", "env-sklearn", "env-torch",
+    "env-translator-onnx", "env-translator-sklearn", "env-translator-torch",
+  ])
 
   name                 = "${var.name}/${each.key}"
   image_tag_mutability = "IMMUTABLE"
