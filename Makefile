@@ -91,8 +91,8 @@ test-inboxes: setup-dev .make/azurite  ## inboxes of every cloud, Azure's on Azu
 test-cluster: setup-dev  ## jobs on the cluster that KUBECONFIG names; says what is missing (tests/cluster/conftest.py)
 	$(BIN)/pytest -rs tests/cluster
 
-test-e2e: setup-dev .make/geth-quorum  ## the whole platform on the cluster that KUBECONFIG names, by Terraform; says what is missing (tests/platform/conftest.py)
-	$(BIN)/pytest -rs -s --timeout 3600 tests/platform
+test-e2e: setup-dev .make/geth-quorum  ## the whole platform on the cluster that KUBECONFIG names, by Terraform (TESTS="-k …" selects some); says what is missing (tests/platform/conftest.py)
+	$(BIN)/pytest -rs -s --timeout 5400 tests/platform $(TESTS)
 
 openapi: setup-dev  ## derive docs/openapi.json from the functions' routes, and the schema of proofs
 	$(BIN)/python -m polyshare.web.openapi > .make/openapi.json && mv .make/openapi.json docs/openapi.json

@@ -6,6 +6,7 @@
 | POLYSHARE_TEST_REGISTRY | host:port of a plain-HTTP registry that this machine pushes to and the nodes pull from |
 | POLYSHARE_TEST_BASE | in that registry, a Debian with Python 3.11, a shell and busybox [python3:base] |
 | POLYSHARE_TEST_CONTROLLERS | for mirrors: `manifests` and `images` of the Terraform module controllers, as JSON |
+| POLYSHARE_TEST_ENVIRONMENTS | for a selection of the tests: the only environments to build, such as uv:sklearn |
 | POLYSHARE_TEST_FIGURES | a file for the figures, as JSON |
 
 Images: tests/platform/images.py. Terraform uses its normal provider configuration.

@@ -16,6 +16,7 @@ from typing import Any
 from tests.support.cluster.images import Content, Registry
 from tests.support.paths import BIN, ROOT
 
+ENVIRONMENTS = os.environ.get("POLYSHARE_TEST_ENVIRONMENTS", "").split()  # none: the default of publish.sh
 _TOOLS = ("cat", "chmod", "chown", "cp", "mkdir", "mv", "rm", "sed")  # called by start.sh of database and ledger
 _USERS = b"root:x:0:0::/:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\nnonroot:x:65532:65532::/tmp:/bin/sh\n"
 
@@ -26,9 +27,9 @@ def make(registry: Registry, base: str) -> dict[str, Any]:
         name.upper(): os.environ.get(name.upper()) or _theirs(registry, base, name)
         for name in ("postgres", "seaweedfs", "validator", "gateway")
     }
-    command = [ROOT / "infra/images/publish.sh", f"{registry.host}/polyshare"]
+    command = [ROOT / "infra/images/publish.sh", f"{registry.host}/polyshare", *ENVIRONMENTS]
     environ = {**os.environ, **servers}
-    done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=1800, check=False)
+    done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=3600, check=False)
     assert done.returncode == 0, f"publish.sh: {done.stderr[-2000:]}"
     return dict(json.loads(done.stdout))
 
