@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import uuid
 from collections.abc import Callable, Sequence
+from concurrent.futures import Executor, ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
@@ -17,6 +18,8 @@ if TYPE_CHECKING:
     from polyshare.catalogue import Catalogue
     from polyshare.jobs.job import Runner
     from polyshare.web.auth import Authenticator
+
+_THREADS = 8
 
 
 @dataclass(frozen=True)
@@ -38,6 +41,7 @@ class Ports:
     holder: str = field(default_factory=lambda: f"{os.getpid()}-{uuid.uuid4().hex[:8]}")
     wake: Callable[[], None] = lambda: None  # wakes the relay after a commit
     detach: Callable[[Callable[[], None]], None] = lambda work: work()  # run it in the background, if there is one
+    threads: Callable[[], Executor] = lambda: ThreadPoolExecutor(_THREADS)  # for many calls to the store at once
     resolve: Callable[[str], Sequence[str]] = resolve
     gather: Callable[[float, int], None] = lambda began, count: None  # wait to fill the next batch
     free_bytes: Callable[[], int | None] = lambda: None  # what the store can still take, if that is known

@@ -33,7 +33,7 @@ from tests.simulation.faults import (
     Plan,
     SlowLedger,
 )
-from tests.simulation.scheduler import Life, Scheduler, Task
+from tests.simulation.scheduler import InTurn, Life, Scheduler, Task
 from tests.support.world import ManualClock, SeededRandom, serve, settings_for, take_event
 
 T = TypeVar("T")
@@ -192,6 +192,7 @@ class Cluster:
         ledger = FaultyLedger(self.ledger, faults)
         return Ports(
             settings=self.settings,
+            threads=InTurn,
             authenticator=Authenticator(),
             catalogue=FaultyCatalogue(self.database, faults),
             bus=_Bus(self, faults),

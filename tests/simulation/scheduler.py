@@ -7,6 +7,7 @@ faulty ports call. So the same seed gives the same history on any machine.
 from __future__ import annotations
 
 from collections.abc import Callable
+from concurrent.futures import Executor, Future
 from random import Random
 from typing import Any
 
@@ -125,3 +126,12 @@ class Scheduler:
             self._clock.time = max(now, soonest.wake)
             return soonest
         return ready[int(self._random.random() * len(ready))]
+
+
+class InTurn(Executor):
+    """Runs calls at once in the current task, because a greenlet can't yield from another thread."""
+
+    def submit(self, fn, /, *args, **kwargs):
+        future = Future()
+        future.set_result(fn(*args, **kwargs))
+        return future

@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 from base64 import b64encode
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import wait
 from dataclasses import dataclass
 from typing import Any
 
@@ -29,7 +29,6 @@ IS_MARKED = sa.exists().where(
 )
 MISSING, CHANGED = "is missing", "does not match its digest"
 
-_THREADS = 8
 _READ_SECONDS = 10.0  # in a request. SeaweedFS tries for longer than this to read an object that has rotted
 
 
@@ -78,12 +77,12 @@ def pieces(store: Store, bucket: Bucket, key: str, start: int, length: int) -> I
         yield store.get_range(bucket, key, position, min(SMALLEST_PART, end - position))
 
 
-def find_damaged(store: Store, blobs: Collection[Blob], read_bytes: int) -> set[str]:
+def find_damaged(ports: Ports, blobs: Collection[Blob], read_bytes: int) -> set[str]:
     """The keys of blobs that are missing or changed, quickly enough for a request.
 
     It compares the sizes and checksums that the store has noted, and reads the smallest blobs, up to `read_bytes`.
     """
-    threads = ThreadPoolExecutor(_THREADS)
+    store, threads = ports.store(), ports.threads()
     try:
         noted = threads.map(lambda blob: _noted_damage(store, blob), blobs)
         damaged = {blob.key for blob, problem in zip(blobs, noted, strict=True) if problem}

@@ -50,7 +50,7 @@ def drop_damaged(ports: Ports, upload: sa.Row[Any]) -> bool:
     earlier = {path: key for path, key in upload.reused.items() if not key.startswith(own)}
     blobs = {Blob(earlier[entry.path], entry.digest) for entry in entries if entry.path in earlier}
     has_new_files = len(earlier) < len(entries)
-    damaged = find_damaged(ports.store(), blobs, read_bytes=0 if has_new_files else _READ_BYTES)
+    damaged = find_damaged(ports, blobs, read_bytes=0 if has_new_files else _READ_BYTES)
     if not damaged:
         return False
     mark(ports, damaged)
