@@ -41,6 +41,7 @@ from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.state import copy_state, ledger_position
 from polyshare.stack.embedded.opened import opened
 from polyshare.stack.embedded.parts import check_embedded
+from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
 
 _ATTEMPTS = 3
@@ -64,6 +65,7 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
     """
     if not layout.trust_root.exists():
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
+    check_format(layout)
     check_embedded(layout)
     registry = read_json(layout.trust_root)["registry"]
     if folder.resolve().is_relative_to(layout.data.resolve()):
