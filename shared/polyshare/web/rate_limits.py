@@ -37,8 +37,8 @@ def limit_requests(world: Ports, request: Request, caller: Caller) -> None:
 def limit_failed_sign_ins(world: Ports, request: Request, route: Route) -> Iterator[None]:
     """Count an Unauthenticated for the request's address, and raise TooManyRequests instead above the limit.
 
-    Valid credentials always pass, because many people can share an address. A job always gets its 401, which tells
-    it to stop.
+    Valid credentials always pass, because many people can share an address. A job always gets its 401, because it
+    stops on that answer.
     """
     try:
         yield

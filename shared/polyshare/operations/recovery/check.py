@@ -142,7 +142,7 @@ def _check_assets(
             checked.assets += 1
             checked.last_asset = asset
             on_step()
-    # A second look tells damage from a change that was under way.
+    # Check them again: a concurrent change can look like damage.
     return [one for asset in checked.damaged_assets for one in _asset_damage(ports, asset)]
 
 
