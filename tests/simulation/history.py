@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import gc
 import logging
-from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 
 from tests.simulation.actors import ClientRecords, actors
@@ -42,10 +42,9 @@ def play(
         if log is not None:
             log(line)
 
-    logging.getLogger("polyshare").setLevel(logging.CRITICAL)
     cluster = Cluster(seed, trace=trace)
     client_records = ClientRecords()
-    with bug(cluster) if bug is not None else nullcontext():
+    with _without_logs(), bug(cluster) if bug is not None else nullcontext():
         gc.disable()  # a tenth of the time, and little is left to collect
         try:
             problems = _play(cluster, client_records, with_rebuild=seed % 4 == 0 or bug is not None)
@@ -53,6 +52,16 @@ def play(
             cluster.scheduler.stop()
             gc.enable()
     return Outcome(seed, problems, lines, len(client_records.assets), cluster.scheduler.turns, cluster.database.epoch)
+
+
+@contextmanager
+def _without_logs() -> Iterator[None]:
+    """The injected faults would fill the log. Later tests in this process need it again."""
+    logging.disable(logging.ERROR)
+    try:
+        yield
+    finally:
+        logging.disable(logging.NOTSET)
 
 
 def _play(cluster: Cluster, client_records: ClientRecords, *, with_rebuild: bool) -> list[str]:
