@@ -36,6 +36,7 @@ jobs:
     environment: release
     env:
       REGISTRY: ${{ vars.IMAGE_REGISTRY }}
+      UV_NO_CACHE: "1"  # a runner has 14 GB of disk: build.sh removes each image after its push, and nothing else may stay
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -49,7 +50,7 @@ jobs:
         run: podman login --username "$USER_NAME" --password-stdin "${REGISTRY%%/*}" <<< "$TOKEN"
       - name: Functions
         run: |
-          for image in functions ledger; do
+          for image in functions page ledger; do
             infra/images/build.sh "$image" "$REGISTRY/$image:${GITHUB_REF_NAME#v}"
           done
       - name: Job environments

@@ -3,6 +3,7 @@
 # digest alone).
 #
 #   build.sh functions registry.example.org/polyshare/functions:1
+#   build.sh page registry.example.org/polyshare/page:1
 #   build.sh ledger registry.example.org/polyshare/ledger:1
 #   build.sh uv:sklearn registry.example.org/polyshare/env-    # a prefix: the name and the environment's digest follow
 #
@@ -11,10 +12,10 @@
 #   ENGINE      podman, buildah or docker [the first one installed]; may include global options
 #   BUILD_ARGS  further options for the engine's build, PUSH_ARGS for its push
 set -euo pipefail
-image=${1:?which image: functions, ledger or an environment such as uv:sklearn} name=${2:-}
+image=${1:?which image: functions, page, ledger or an environment such as uv:sklearn} name=${2:-}
 cd "$(dirname "$0")/../.."
 export SOURCE_DATE_EPOCH=0 PATH=$PWD/.venv/bin:$PATH
-[[ $image == functions || $image == ledger || $image == uv:* ]] || { echo "the images are functions, ledger and uv:<name>" >&2; exit 64; }
+[[ $image =~ ^(functions|page|ledger|uv:.+)$ ]] || { echo "the images are functions, page, ledger and uv:<name>" >&2; exit 64; }
 [ -x .venv/bin/uv ] || { echo "run make setup first" >&2; exit 1; }
 engine=${ENGINE:-$(basename "$(command -v podman || command -v buildah || command -v docker)")}
 [ -n "$engine" ] || { echo "install podman, buildah or docker" >&2; exit 1; }
@@ -37,7 +38,7 @@ END
 fi
 # Install for the image's platform, not this machine's: only wheels, checked by hash.
 uv pip install -q --target "$context/app" --python-version 3.11 --python-platform "$(uname -m)-manylinux_2_36" \
-  --no-deps --only-binary :all: --require-hashes --no-compile --link-mode copy -r "$lock"
+  --no-deps --only-binary :all: --require-hashes --no-compile --link-mode hardlink -r "$lock"
 if [ $target = functions ]; then
   uv build -q --wheel --no-build-isolation --python .venv/bin/python --out-dir "$context"
   python -m zipfile -e "$context"/polyshare-*.whl "$context/app"
@@ -50,25 +51,54 @@ if [ $target = functions ]; then
   # Remove botocore's data for unused AWS services, which saves 27 MB.
   find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
 fi
-[ "$image" != functions ] || python -m polyshare.web.pages.runtime "$context" >/dev/null
+[[ $image != functions && $image != page ]] || python -m polyshare.web.pages.runtime "$context" >/dev/null
 # Remove files that differ between machines.
 find "$context/app" \( -name direct_url.json -o -name uv_cache.json -o -name REQUESTED -o -name INSTALLER -o -name '.lock' \) -delete
 find "$context/app" -type d -name __pycache__ -prune -exec rm -rf {} +
 find "$context/app" "$context/share" -exec chmod u=rwX,go=rX {} +
 
-tag=polyshare-${image/:/-}:built
-arguments=(-f infra/images/Containerfile --target "$target" ${BASE:+--build-arg "BASE=$BASE"} ${BUILD_ARGS:-})
+recipe() {  # recipe TARGET
+  arguments=(-f infra/images/Containerfile --target "$1" ${BASE:+--build-arg "BASE=$BASE"} ${BUILD_ARGS:-})
+}
+
+build() {  # build TARGET CONTEXT [OPTION…]: with podman or buildah; prints the image's ID
+  local command=bud
+  [[ $engine != *podman* ]] || command=build
+  recipe "$1"
+  $engine "$command" -q --timestamp "$SOURCE_DATE_EPOCH" "${arguments[@]}" "${@:3}" "$2" | tail -n 1
+}
+
+# An engine holds three copies of all that one build adds, which would be 15 GB for PyTorch. Images with the same
+# versions also share these layers, so a node pulls them once.
+add_layer() {  # add_layer PATTERN…: moves these paths from app/ into a new layer of BASE
+  local pattern path
+  for pattern in "$@"; do
+    for path in $(cd "$context/app" && compgen -G "$pattern"); do
+      (umask 022 && mkdir -p "$context/layer/$(dirname "$path")")
+      mv "$context/app/$path" "$context/layer/$path"
+    done
+  done
+  [ -d "$context/layer" ] || return 0
+  BASE=$(build layer "$context/layer")
+  rm -rf "$context/layer"
+}
+
 if [[ $engine == *docker* ]]; then  # BuildKit pushes the image itself, or writes an archive
   output=type=oci,dest=$context/image.tar,rewrite-timestamp=true
   [ -z "$name" ] || output=type=image,name=$name,push=true,rewrite-timestamp=true
+  recipe "$target"
   $engine buildx build --no-cache --provenance=false "${arguments[@]}" --metadata-file "$context/metadata" -o "$output" "$context" >&2
   digest=$(python -c 'import json,sys; print(json.load(open(sys.argv[1]))["containerimage.digest"])' "$context/metadata")
 else
-  build=bud; [[ $engine == *podman* ]] && build=build
-  $engine "$build" -q --timestamp "$SOURCE_DATE_EPOCH" "${arguments[@]}" -t "$tag" "$context" >/dev/null
-  to=${name:+docker://$name}
+  add_layer nvidia/cu13/lib/lib{cublas,cufft,curand,cusparse,nvJitLink,nvrtc}'*'
+  add_layer nvidia/{cudnn,cusparselt,nccl,nvshmem}
+  add_layer torch
+  add_layer triton
+  tag=polyshare-${image/:/-}:built to=${name:+docker://$name}
+  build "$target" "$context" -t "$tag" >/dev/null
   $engine push -q ${PUSH_ARGS:-} --digestfile "$context/digest" "$tag" "${to:-oci:$context/oci}"
   digest=$(cat "$context/digest")
+  [ -z "$name" ] || $engine rmi "$tag" >/dev/null
 fi
 rm -rf "$context/app"  # several GB for PyTorch; the image has them now
 echo "${name:+${name%:*}@}$digest"

@@ -25,7 +25,7 @@ END
 )
 declare -A made
 tag=$(date -u +%Y%m%d%H%M%S)  # a new one each time: some registries never change a tag
-for image in functions ledger; do made[$image]=$(./build.sh "$image" "$prefix/$image:$tag"); done
+for image in functions page ledger; do made[$image]=$(./build.sh "$image" "$prefix/$image:$tag"); done
 for image in $environments; do ./build.sh "$image" "$prefix/env-" >&2; done
 
 copy() {  # copy NAME SOURCE
