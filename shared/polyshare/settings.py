@@ -67,7 +67,8 @@ class Settings:
     runner_token_file: str = ""  # file with the token of the service account polyshare-runner
     runner_ca_file: str = ""  # certificate authority of the cluster's API server
     runner_volumes: str = ""  # storage class of the jobs' volumes; "": the cluster's default
-    gpu_types: Mapping[str, Any] = field(default_factory=dict)  # name → the node_selector and tolerations of its nodes
+    runner_images: str = ""  # prefix of the images of uv: environments, to refuse missing ones at once; "": no check
+    gpu_types: Mapping[str, Any] = field(default_factory=dict)  # name → node_selector, tolerations and runtime_class
     registries: str = ""  # image registries on private addresses, comma-separated; http://host:port for plain HTTP
     webhook_destinations: str = "public"  # for webhooks, comma-separated: public, HOST[:PORT], ranges; or none
     public_url: str = ""  # functions_url for clients, if different

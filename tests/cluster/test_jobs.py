@@ -93,15 +93,11 @@ def test_failed_training_has_a_reason(
     assert ("Runs are never root" in status["reason"]) is (parameters.get("mode") == "root")
 
 
-def test_job_waiting_for_its_image_reports_it(cluster: Cluster, platform: Platform, dataset: str) -> None:
-    cluster.apply(patience="1")
+def test_job_without_its_image_reports_it_and_fails(cluster: Cluster, platform: Platform, dataset: str) -> None:
+    cluster.apply(patience="15")
     model = train(platform, f"oci:{cluster.registry.host}/{cluster.images}nowhere@sha256:{'0' * 64}", dataset)
     wait(lambda: "can't be pulled" in (platform.status(model).get("log_tail") or ""))
-    time.sleep(10)  # much longer than `patience`
-    status = platform.status(model)
-    assert status["state"] == "queued"
-    assert f"{cluster.images}nowhere" in status["log_tail"]
-    platform.polyshare("cancel", model)
+    assert f"{cluster.images}nowhere" in platform.until(model, "failed")["reason"]
     cluster.apply()
 
 

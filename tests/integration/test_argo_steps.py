@@ -20,6 +20,7 @@ from polyshare.errors import Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.entrypoint import Step
 from polyshare.jobs.argo.follow import Disrupted, Outcome, follow
+from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.job import Job
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
@@ -105,9 +106,9 @@ def ended(code: int, **more: Any) -> dict[str, Any]:
     return {"phase": phase, "containerStatuses": [{"name": "run", "image": "i", "state": {"terminated": done}}]}
 
 
-def waiting(reason: str, message: str) -> dict[str, Any]:
+def waiting(reason: str, message: str, image: str = "no/such") -> dict[str, Any]:
     state = {"waiting": {"reason": reason, "message": message}}
-    return {"phase": "Pending", "containerStatuses": [{"name": "run", "image": "no/such", "state": state}]}
+    return {"phase": "Pending", "containerStatuses": [{"name": "run", "image": image, "state": state}]}
 
 
 def condition(kind: str, status: str, message: str) -> dict[str, Any]:
@@ -116,7 +117,8 @@ def condition(kind: str, status: str, message: str) -> dict[str, Any]:
 
 def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> Outcome:
     on_log = ([] if log is None else log).append
-    return follow(kube.api(folder), "w-1-run", LIMITS, patience, cancelled=lambda: False, on_log=on_log, is_bound=False)
+    options = {"cancelled": lambda: False, "on_log": on_log, "is_bound": False, "images": "here/env-"}
+    return follow(kube.api(folder), "w-1-run", LIMITS, patience, **options)
 
 
 def test_place_sizes_the_claim_and_asks_for_the_room_of_the_run(kube: Kube, platform: Platform, tmp_path: Path) -> None:
@@ -389,14 +391,33 @@ def test_a_training_waits_for_its_turn_in_the_clusters_queue(kube: Kube, platfor
     timer.join()
 
 
-def test_a_run_waits_for_its_image_without_limit_and_reports_it(kube: Kube, tmp_path: Path) -> None:
-    run(kube, waiting("ImagePullBackOff", "Back-off pulling image"))
+def test_a_run_waits_for_the_image_of_an_earlier_release_without_limit(kube: Kube, tmp_path: Path) -> None:
+    run(kube, waiting("ImagePullBackOff", "Back-off pulling image", f"here/env-sklearn:{'0' * 32}"))
     log: list[str] = []
     timer = threading.Timer(1.5, lambda: run(kube, ended(0)))
     timer.start()
     assert watch(kube, tmp_path, patience=0, log=log).finished.status == "done"
-    assert log[0].startswith("waiting: image no/such can't be pulled")
+    assert log[0].startswith("waiting: image here/env-sklearn:000")
+    assert log[0].endswith("`infra/images/build.sh uv:sklearn here/env-` in a checkout of its release\n")
     timer.join()
+
+
+def test_a_run_fails_without_its_image_and_names_the_command_that_adds_it(kube: Kube, tmp_path: Path) -> None:
+    run(kube, waiting("ErrImagePull", "denied", str(EnvironmentImage.of(environment.resolve("uv:gate"), "here/env-"))))
+    reason = watch(kube, tmp_path).finished.reason
+    assert reason.endswith("lacks uv:gate, an operator adds it with `infra/images/build.sh uv:gate here/env-`")
+
+
+def test_a_run_fails_without_its_users_image(kube: Kube, tmp_path: Path) -> None:
+    run(kube, waiting("ErrImagePull", "denied"))
+    assert watch(kube, tmp_path).finished.reason.endswith("image no/such can't be pulled (ErrImagePull): denied")
+
+
+@pytest.mark.parametrize(("gpus", "runtime_class"), [(0, None), (1, "nvidia")])
+def test_only_runs_with_gpus_get_their_runtime_class(kube, platform, tmp_path, gpus, runtime_class):
+    workflow = Workflow(kube, job_of(platform, limits={"gpus": gpus}), tmp_path, runtime_class="nvidia")
+    assert workflow.step().fetch()
+    assert workflow.manifest()["spec"]["template"]["spec"].get("runtimeClassName") == runtime_class
 
 
 def test_the_kubelet_ends_a_run_at_its_time_limit_and_keeps_its_log(kube: Kube, tmp_path: Path) -> None:

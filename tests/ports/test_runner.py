@@ -176,6 +176,13 @@ def test_a_workflow_has_the_volume_and_the_nodes_that_its_job_needs(kube: Kube, 
     ]
 
 
+def test_a_gpu_type_can_have_a_runtime_class(kube: Kube, tmp_path: Path) -> None:
+    runner = ArgoRunner(kube.api(tmp_path), gpu_types={"edge": {"runtime_class": "nvidia"}})
+    runner.submit(replace(job("j"), requires={"gpus": "1"}))
+    (workflow,) = kube.of("workflows")
+    assert {"name": "runtime-class", "value": "nvidia"} in workflow["spec"]["arguments"]["parameters"]
+
+
 @pytest.mark.parametrize("name", ["../x", "", "a/b", "a.1"])
 def test_an_id_that_could_be_a_path_is_rejected(kube: Kube, tmp_path: Path, name: str) -> None:
     actions: list[Callable[[], object]] = [

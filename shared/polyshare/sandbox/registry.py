@@ -51,26 +51,29 @@ def resolve(
     Raises Invalid for other addresses, NotFound for an image that is missing or not readable, Unavailable if the
     registry does not answer.
     """
-    host, name, tag = _split(image)
-    base = _listed(host, registries)
-    if base is None:
-        base, transport = f"https://{host}", _Unlisted(permitted or Destinations("public", ports.resolve))
-    else:
-        transport = None
-    url, basic = f"{base}/v2/{name}/manifests/{tag}", _credentials(host)
-    try:
-        answer = asyncio.run(asyncio.wait_for(_head(url, basic, transport), seconds))
-    except (httpx.HTTPError, httpx.InvalidURL, UnicodeError, OSError) as error:
-        problem = str(error) or type(error).__name__
-        raise Unavailable(f"registry {host} does not answer for image {image}: {problem}") from error
+    host = _split(image)[0]
+    answer = _ask(image, registries, permitted, seconds)
     digest = str(answer.headers.get("Docker-Content-Digest", ""))
     if answer.status_code == 200 and _DIGEST.fullmatch(digest):
         return digest
     if answer.status_code in (401, 403, 404):
+        basic = _credentials(host)
         closed = f"the platform's credentials for {host} can't read it" if basic else "is not public"
         advice = "push it, or name it by digest" + ("" if basic else f"; an operator can add credentials for {host}")
         raise NotFound(f"image {image} does not exist or {closed}: {advice}")
     raise Unavailable(f"registry {host} answered {answer.status_code} for image {image}, without its digest")
+
+
+def is_missing(image: str, registries: Iterable[str], seconds: float) -> bool:
+    """Whether the registry of one of the operator's own images answers that it has none of this name.
+
+    False if it does not answer, or refuses to: nodes can have credentials and routes that this process lacks.
+    """
+    host = _split(image)[0]
+    try:
+        return _ask(image, [*registries, host], None, seconds).status_code == httpx.codes.NOT_FOUND
+    except Unavailable:
+        return False
 
 
 def check_host(image: str, registries: Iterable[str], permitted: Destinations) -> None:
@@ -85,6 +88,22 @@ def check_host(image: str, registries: Iterable[str], permitted: Destinations) -
         addresses = asyncio.run(asyncio.wait_for(permitted.look_up(_https(f"https://{host}")), _LOOKUP_SECONDS))
         if not all(map(permitted.permits, addresses)):
             raise _not_public(host)
+
+
+def _ask(image: str, registries: Iterable[str], permitted: Destinations | None, seconds: float) -> httpx.Response:
+    """The registry's answer about an image's manifest."""
+    host, name, tag = _split(image)
+    base = _listed(host, registries)
+    if base is None:
+        base, transport = f"https://{host}", _Unlisted(permitted or Destinations("public", ports.resolve))
+    else:
+        transport = None
+    url, basic = f"{base}/v2/{name}/manifests/{tag}", _credentials(host)
+    try:
+        return asyncio.run(asyncio.wait_for(_head(url, basic, transport), seconds))
+    except (httpx.HTTPError, httpx.InvalidURL, UnicodeError, OSError) as error:
+        problem = str(error) or type(error).__name__
+        raise Unavailable(f"registry {host} does not answer for image {image}: {problem}") from error
 
 
 class _Unlisted(CheckedTransport):

@@ -129,6 +129,7 @@ class Step:
                 cancelled=reporter.fenced.is_set,
                 on_log=reporter.say,
                 on_stage=reporter.stage,
+                images=self._cluster.images,
             )
         (self._out / "outcome.json").write_text(dumps(outcome.to_json()))
         return outcome.finished.status != "cancelled"

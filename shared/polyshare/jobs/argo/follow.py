@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.errors import Unavailable
+from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object
 from polyshare.jobs.argo.pod import OFFLINE, RUN
 from polyshare.sandbox.limits import Limits
@@ -21,8 +22,7 @@ from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log
 _POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's duration
 _CREATION = 180.0  # seconds within which the Job must exist
 _TAIL_BYTES = 16 * 1024
-_PULLING = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable")  # the kubelet keeps trying
-_IMAGE_PROBLEMS = (*_PULLING, "InvalidImageName", "ErrImageNeverPull")
+_IMAGE_PROBLEMS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "InvalidImageName", "ErrImageNeverPull")
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 # The scheduler's words when no node could take the pod, even if nothing else ran there.
 _TOO_LARGE = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
@@ -51,6 +51,14 @@ class Outcome:
         return cls(Finished(**document["finished"]), document["pod"], document["machine"])
 
 
+@dataclass(frozen=True, slots=True)
+class _Problem:
+    """The reason that keeps a run from starting."""
+
+    text: str
+    is_awaited: bool = False  # without limit: a job that was registered before an upgrade must not get lost
+
+
 def follow(
     api: KubernetesApi,
     name: str,
@@ -61,12 +69,13 @@ def follow(
     on_log: Callable[[str], None],
     on_stage: Callable[[str], None] = ignore_log,
     is_bound: bool = True,
+    images: str = "",
 ) -> Outcome:
     """Wait until Job `name` has ended, and end it when its time is up. Raises Disrupted if it must run again.
 
     While it can't start, `on_log` gets the reason. After `patience` seconds it fails with that reason, or after a
-    minute if no node could ever take it. It waits without limit for its image, which may be pushed at any time, and for
-    its turn in the cluster's queue. `on_stage` gets "waiting" and "running".
+    minute if no node could ever take it. It waits without limit for its turn in the cluster's queue, and for the image
+    of an earlier release's environment. `images` is the prefix of such images. `on_stage` gets "waiting" and "running".
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     """
@@ -94,7 +103,12 @@ def follow(
             elif outcome is None and seen:
                 ran = ran or (pod is not None and bool(_state(pod, RUN).get("running")))
                 on_stage("running" if ran else "waiting")
-                outcome = _supervise(api, name, pod, limits, on_log, time.monotonic() - started, patience)
+                if problem := _start_problem(api, name, pod, images):
+                    on_log(f"waiting: {problem.text}\n")
+                    if _is_hopeless(api, pod, problem, time.monotonic() - started, patience):
+                        outcome = _give_up(api, name, problem.text, limits)
+                elif pod is not None:
+                    _supervise(api, pod, limits, on_log)
                 if outcome is not None and is_bound and _NO_NODE in outcome.finished.reason:
                     raise Disrupted(f"there is no more room where its volume is; {outcome.finished.reason}")
             if outcome is not None:
@@ -135,37 +149,34 @@ def with_last_lines(finished: Finished, last: str) -> Finished:
     return Finished("failed", reason, finished.exit_code, finished.seconds, 0, 0)
 
 
-def _supervise(
-    api: KubernetesApi,
-    name: str,
-    pod: Object | None,
-    limits: Limits,
-    on_log: Callable[[str], None],
-    waited: float,
-    patience: float,
-) -> Outcome | None:
-    """Report on a run that has not ended. End it if it can't start, or if its time is up."""
-    problem = _start_problem(api, name, pod)
-    if problem:
-        on_log(f"waiting: {problem}\n")
-        impatient = waited > patience
-        if pod is not None and waited > _GROWTH and _TOO_LARGE.search(problem):
-            impatient = not any(_event(api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
-        if any(reason in problem for reason in _PERMANENT) or (
-            impatient and not any(reason in problem for reason in _PULLING)
-        ):
-            api.delete(JOBS, name)
-            if "Insufficient memory" in problem:
-                problem += f" Try a --memory below {limits.memory_bytes // 1024**2}M."
-            if "Insufficient cpu" in problem and limits.cpus > 1:
-                problem += f" Try --cpus below {limits.cpus}."
-            return Outcome(Finished("failed", f"it could not be started: {problem}", None, 0, 0, 0))
-    elif pod is not None and (running := _state(pod, RUN).get("running")):
-        if time.time() - _time(running["startedAt"]) > limits.wall_seconds:
-            # The kubelet then ends the pod as for its deadline. A deleted pod would lose its log.
-            api.patch(PODS, pod["metadata"]["name"], {"spec": {"activeDeadlineSeconds": 1}})
-        on_log(_tail(api, pod["metadata"]["name"]))
-    return None
+def _supervise(api: KubernetesApi, pod: Object, limits: Limits, on_log: Callable[[str], None]) -> None:
+    """Report the log of a run that has started, and end the run if its time is up."""
+    running = _state(pod, RUN).get("running")
+    if not running:
+        return
+    if time.time() - _time(running["startedAt"]) > limits.wall_seconds:
+        # The kubelet then ends the pod as for its deadline. A deleted pod would lose its log.
+        api.patch(PODS, pod["metadata"]["name"], {"spec": {"activeDeadlineSeconds": 1}})
+    on_log(_tail(api, pod["metadata"]["name"]))
+
+
+def _is_hopeless(api: KubernetesApi, pod: Object | None, problem: _Problem, waited: float, patience: float) -> bool:
+    if problem.is_awaited:
+        return False
+    if any(reason in problem.text for reason in _PERMANENT):
+        return True
+    if pod is not None and waited > _GROWTH and _TOO_LARGE.search(problem.text):
+        return not any(_event(api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
+    return waited > patience
+
+
+def _give_up(api: KubernetesApi, job: str, problem: str, limits: Limits) -> Outcome:
+    api.delete(JOBS, job)
+    if "Insufficient memory" in problem:
+        problem += f" Try a --memory below {limits.memory_bytes // 1024**2}M."
+    if "Insufficient cpu" in problem and limits.cpus > 1:
+        problem += f" Try --cpus below {limits.cpus}."
+    return Outcome(Finished("failed", f"it could not be started: {problem}", None, 0, 0, 0))
 
 
 def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits: Limits) -> Outcome | None:
@@ -217,23 +228,32 @@ def _failure(pod: Object, ended: Object, limits: Limits) -> tuple[Status, str]:
     return "failed", f"it ended with {signal}"
 
 
-def _start_problem(api: KubernetesApi, job: str, pod: Object | None) -> str:
-    """The reason that keeps a run from starting; empty if it has started or is about to."""
+def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str) -> _Problem | None:
+    """None if a run has started or is about to."""
     if pod is None:
         refusal = _event(api, "Job", job, "FailedCreate")
-        return f"the cluster refuses its pod: {refusal}" if refusal else ""
+        return _Problem(f"the cluster refuses its pod: {refusal}") if refusal else None
     unscheduled = next((c for c in _conditions(pod) if c["type"] == "PodScheduled" and c["status"] == "False"), None)
     if unscheduled is not None:
-        return f"{_NO_NODE}: {unscheduled.get('message', '')}"
+        return _Problem(f"{_NO_NODE}: {unscheduled.get('message', '')}")
     for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
         waiting = status["state"].get("waiting") or {}
         reason = waiting.get("reason")
         if reason in _IMAGE_PROBLEMS:
             message = waiting.get("message") or _event(api, "Pod", pod["metadata"]["name"], "Failed")
-            return f"image {status['image']} can't be pulled ({reason}): {message}"[:1000]
+            return _image_problem(status["image"], f"({reason}): {message}", images)
         if reason not in (None, "PodInitializing", "ContainerCreating"):
-            return f"{reason}: {waiting.get('message', '')}"[:1000]
-    return ""
+            return _Problem(f"{reason}: {waiting.get('message', '')}"[:1000])
+    return None
+
+
+def _image_problem(image: str, cause: str, images: str) -> _Problem:
+    text = f"image {image} can't be pulled {cause}"[:1000]
+    ours = EnvironmentImage.parse(image, images)
+    if ours is None:
+        return _Problem(text)
+    advice = f"if this cluster lacks uv:{ours.name}, {ours.how_to_add()}"
+    return _Problem(f"{text}; {advice}", is_awaited=not ours.is_current)
 
 
 def pod_of(api: KubernetesApi, job: str) -> Object | None:

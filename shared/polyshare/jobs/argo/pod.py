@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.errors import Invalid
+from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.job import Job
 from polyshare.sandbox.environment import digest_of
 from polyshare.sandbox.limits import Limits
@@ -38,25 +39,21 @@ class Cluster:
     gpu_resource: str = "nvidia.com/gpu"
     node_selector: Mapping[str, str] = field(default_factory=dict)
     tolerations: Sequence[Mapping[str, Any]] = ()
-    patience: float = 1800  # seconds that a run may wait for a node with room
+    patience: float = 1800  # seconds that a run may wait for a node with room, or for its image
     queue: str = ""  # Kueue's LocalQueue for trainings; {organisation} stands for the organisation's name
+    runtime_class: str = ""  # of runs with GPUs, where the default runtime gives no access to them
 
     def prepare(self, reference: str) -> Prepared:
-        """The image of an environment: an `oci:` image itself, or the image built from a `uv:` environment.
-
-        The latter's tag is the environment's digest, so an image built from another lock is never used.
-        """
-        digest = digest_of(reference).hex()
-        kind, _, rest = reference.partition(":")
-        if kind == "oci":
-            return Prepared(reference, image=rest, python="python")
-        name = rest.partition("@")[0]
+        """The image of an environment: an `oci:` image itself, or the image built from a `uv:` environment."""
+        digest_of(reference)  # checks that it is pinned
+        if reference.startswith("oci:"):
+            return Prepared(reference, image=reference.removeprefix("oci:"), python="python")
         if not self.images:
             raise Invalid(
                 f"{reference} needs an image on this cluster, and no registry is set: build and push the images of "
                 "shared/environments, and set the parameter `images` of the workflow templates to their prefix"
             )
-        return Prepared(reference, image=f"{self.images}{name}:{digest[:32]}", python="python")
+        return Prepared(reference, image=str(EnvironmentImage.of(reference, self.images)), python="python")
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +96,8 @@ def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str,
             {"name": "shm", "emptyDir": {"medium": "Memory", "sizeLimit": limits.memory_bytes // 2}},
         ],
     }
+    if limits.gpus and cluster.runtime_class:
+        spec["runtimeClassName"] = cluster.runtime_class
     if volume.node:
         here = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [volume.node]}]}
         required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [here]}}

@@ -35,7 +35,7 @@ _ENDED = ("Succeeded", "Failed", "Error")
 class ArgoRunner:
     """See job.Runner. Raises Unavailable when the API server can't be reached or refuses a request.
 
-    `gpu_types` has the node_selector and tolerations of the nodes with each type of GPU; the first is the default.
+    `gpu_types` has the node_selector, tolerations and runtime_class of each type of GPU; the first is the default.
     `volumes` is the storage class of the jobs' volumes, or empty for the cluster's default.
     """
 
@@ -100,11 +100,19 @@ class ArgoRunner:
         )
         if int(job.requires.get("gpus", 0)) and self._gpu_types:
             chosen = self._gpu_types[job.requires.get("gpu_type") or next(iter(self._gpu_types))]
-            values = {"node-selector": chosen.get("node_selector", {}), "tolerations": chosen.get("tolerations", [])}
-            parameters = [Parameter(name=name, value=json.dumps(value)) for name, value in values.items()]
-            spec.arguments = Arguments(parameters=parameters)
+            spec.arguments = _arguments(chosen)
         metadata = ObjectMeta(name=name, labels=labels)
         return Workflow(api_version="argoproj.io/v1alpha1", kind="Workflow", metadata=metadata, spec=spec)
+
+
+def _arguments(gpu_type: Mapping[str, Any]) -> Arguments:
+    values = {
+        "node-selector": json.dumps(gpu_type.get("node_selector", {})),
+        "tolerations": json.dumps(gpu_type.get("tolerations", [])),
+    }
+    if "runtime_class" in gpu_type:  # otherwise the template's parameter applies
+        values["runtime-class"] = gpu_type["runtime_class"]
+    return Arguments(parameters=[Parameter(name=name, value=value) for name, value in values.items()])
 
 
 def _checked(job_id: str) -> str:

@@ -39,6 +39,7 @@ class ClusterSandbox:
         api = self.api()
         name = f"{self.prefix}-{secrets.token_hex(4)}"
         api.create(JOBS, manifest(run, name, self.cluster, self.volume))
-        outcome = follow(api, name, run.limits, self.cluster.patience, cancelled=cancelled, on_log=on_log)
+        patience, images = self.cluster.patience, self.cluster.images
+        outcome = follow(api, name, run.limits, patience, cancelled=cancelled, on_log=on_log, images=images)
         last = keep_log(api, outcome.pod, run.log, run.limits)
         return with_last_lines(outcome.finished, last)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import platform
 
 import sqlalchemy as sa
@@ -10,8 +11,11 @@ from polyshare.api import Environment
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
-from polyshare.errors import Invalid, NotFound
+from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.settings import Settings
 from polyshare.transport.destinations import Destinations
+
+_REGISTRY_SECONDS = 5.0
 
 
 def pin(ports: Ports, caller: Caller, image: str) -> str:
@@ -38,7 +42,25 @@ def pin_current(ports: Ports, image: str) -> str:
 
     if ports.settings.image_registries is None:
         check_pull(image, ports.settings.registries, Destinations("public", ports.resolve))
-    return resolve(image, ports.settings.image_registries)
+    pinned = resolve(image, ports.settings.image_registries)
+    check_published(ports.settings, pinned)
+    return pinned
+
+
+def check_published(settings: Settings, pinned: str) -> None:
+    """Raises Conflict, with the command that adds it, if the cluster has no image of a `uv:` environment."""
+    if settings.runner == "argo" and settings.runner_images and pinned.startswith("uv:"):
+        _check_image(pinned, settings.runner_images, settings.registries)
+
+
+@functools.cache  # only what passes: an image that was missing is looked for again
+def _check_image(pinned: str, prefix: str, registries: str) -> None:
+    from polyshare.jobs.argo.images import EnvironmentImage
+    from polyshare.sandbox.registry import is_missing
+
+    image = EnvironmentImage.of(pinned, prefix)
+    if is_missing(str(image), registries.split(","), _REGISTRY_SECONDS):
+        raise Conflict(f"this cluster has no image of uv:{image.name}: {image.how_to_add()}")
 
 
 def describe(image: str) -> Environment:

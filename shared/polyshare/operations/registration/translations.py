@@ -32,6 +32,7 @@ from polyshare.operations.registration.declare import (
     declare,
     usable_parent,
 )
+from polyshare.operations.registration.environments import check_published
 from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, is_offered, readable
 from polyshare.telemetry.tracing import continue_trace
@@ -42,8 +43,8 @@ _DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_los
 def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered | Uploading, bool]:
     """Translate a model to ONNX. Returns the translation, and False if an equal one already existed.
 
-    A failed translation is repeated. Raises NotFound, Conflict if the model is not trained yet, and Invalid if no
-    translator supports its framework or the opset, or `file` is no model.
+    A failed translation is repeated. Raises NotFound, Conflict if the model is not trained yet or a cluster lacks the
+    translator's image, and Invalid if no translator supports its framework or the opset, or `file` is no model.
     """
     from polyshare.pickles import versions
     from polyshare.sandbox.environment import resolve
@@ -116,6 +117,8 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             return progress(ports, other.id), False
     if partner is None:
         organisation_of(caller, model.organisation)
+    check_published(ports.settings, environment)
+    check_published(ports.settings, request["gate"])
     linked = [(one.id, role) for role, one in inputs.items()]
     choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked]).encode()).hexdigest()
     registration = Registration(organisation=model.organisation)

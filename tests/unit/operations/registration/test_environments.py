@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-import pytest
+from http.server import BaseHTTPRequestHandler
 
-from polyshare.catalogue.tables import assets
+import pytest
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets, stages
 from polyshare.domain.assets import Kind
-from polyshare.errors import NotFound
+from polyshare.errors import Conflict, NotFound
 from polyshare.operations.registration.environments import pin
 from polyshare.operations.registration.reserve import reserve
 from polyshare.sandbox.environment import resolve
+from tests.support.http_server import listening
 from tests.support.world import ALICE, CAROL, World
 
 EARLIER = "uv:sklearn@sha256:" + "0" * 64
@@ -37,3 +41,51 @@ def test_reserved_model_can_pin_the_environment_of_its_reservation() -> None:
     assert pin(world.ports, ALICE, EARLIER) == EARLIER
     with pytest.raises(NotFound):
         pin(world.ports, CAROL, EARLIER)
+
+
+@pytest.fixture
+def images():
+    """The prefix of a registry's images, and its answers by environment: 404 unless given."""
+    answers = {}
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_HEAD(self):
+            self.send_response(answers.get(self.path.split("/")[2].removeprefix("env-"), 404))
+            self.end_headers()
+
+    with listening(Handler) as url:
+        yield f"{url.removeprefix('http://')}/env-", answers
+
+
+def on_cluster(prefix):
+    registries = f"http://{prefix.partition('/')[0]}"
+    return World("cluster", {"runner": "argo", "runner_images": prefix, "registries": registries})
+
+
+def test_a_cluster_refuses_an_environment_until_its_image_is_pushed(images):
+    prefix, answers = images
+    world = on_cluster(prefix)
+    with pytest.raises(Conflict, match="this cluster has no image of uv:jax") as refusal:
+        world.model(world.dataset().id, image="uv:jax")
+    build = "infra/images/build.sh"
+    assert refusal.value.message.endswith(f"`{build} uv:jax {prefix} && {build} uv:translator-jax {prefix}`")
+    answers["jax"] = 200
+    assert pin(world.ports, ALICE, "uv:jax") == resolve("uv:jax")
+
+
+@pytest.mark.parametrize("status", [401, 403, 500])
+def test_a_registry_that_only_nodes_can_read_refuses_nothing(images, status):
+    prefix, answers = images
+    answers["jax"] = status
+    assert pin(on_cluster(prefix).ports, ALICE, "uv:jax") == resolve("uv:jax")
+
+
+@pytest.mark.parametrize(("present", "missing"), [("gate", "translator-sklearn"), ("translator-sklearn", "gate")])
+def test_a_model_says_why_a_cluster_cannot_translate_it(images, present, missing):
+    prefix, answers = images
+    answers |= {"sklearn": 200, present: 200}
+    world = on_cluster(prefix)
+    model = world.model(world.dataset().id, image="uv:sklearn", parameters={"framework": "sklearn"})
+    world.settle()
+    (stage,) = world.rows(sa.select(stages).where(stages.c.asset == model.id, stages.c.stage == "not translated"))
+    assert stage.detail.endswith(f"`infra/images/build.sh uv:{missing} {prefix}`")
