@@ -14,6 +14,21 @@ module "controllers" {
   small     = var.controllers.small
 }
 
+module "api_server" {
+  source = "../../modules/api-server"
+  count  = var.network.api == null ? 1 : 0
+
+  kubeconfig = var.kubeconfig
+}
+
+locals {
+  network = merge(
+    var.network,
+    { api_server = one(module.api_server[*].destination) },
+    { for installed in module.controllers : "callers" => installed.callers },
+  )
+}
+
 module "polyshare" {
   source = "../../modules/polyshare"
 
@@ -24,13 +39,14 @@ module "polyshare" {
   scheme            = var.scheme
   issuer            = var.issuer
   trust_root        = var.trust_root
-  network           = merge(var.network, { for installed in module.controllers : "callers" => installed.callers })
+  network           = local.network
   chown_volumes     = var.chown_volumes
   jobs              = var.jobs
   settings          = var.settings
   pods              = var.pods
   broker            = var.broker
   image_pull_secret = var.image_pull_secret
+  wait              = var.wait_seconds > 0 ? { kubeconfig = var.kubeconfig, seconds = var.wait_seconds } : null
 
   service_account_annotations = var.service_account_annotations
 
@@ -39,21 +55,4 @@ module "polyshare" {
   store    = { public_endpoint = var.store_url, storage = { size = var.storage.store, class = var.storage.class } }
 
   depends_on = [module.controllers]
-}
-
-# Wait here, not in the provider: it would taint resources that time out, and replace them.
-resource "terraform_data" "ready" {
-  count = var.wait_seconds > 0 ? 1 : 0
-
-  triggers_replace = [var.images, module.polyshare.settings]
-
-  provisioner "local-exec" {
-    command = "kubectl -n \"$NAMESPACE\" wait --for=condition=Ready ksvc,trigger,broker,pingsource --all --timeout=${var.wait_seconds}s"
-    environment = {
-      KUBECONFIG = pathexpand(var.kubeconfig)
-      NAMESPACE  = module.polyshare.namespaces.functions
-    }
-  }
-
-  depends_on = [module.polyshare]
 }

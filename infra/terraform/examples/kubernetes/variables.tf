@@ -13,6 +13,7 @@ variable "images" {
   type = object({
     functions    = string
     ledger       = string
+    page         = optional(string)
     environments = optional(string)
     postgres     = string
     seaweedfs    = string
@@ -61,16 +62,18 @@ variable "store_url" {
 }
 
 variable "network" {
-  description = "Addresses and namespaces for NetworkPolicies: see the module polyshare."
+  description = "Addresses and namespaces for NetworkPolicies: see the module polyshare. Without `api`, kubectl reads the API server's addresses from the cluster."
   type = object({
     callers   = optional(set(string), ["knative-serving", "kourier-system"])
-    api       = object({ cidr = string, port = optional(number, 6443) })
+    api       = optional(object({ cidr = string, port = optional(number, 6443) }))
     cilium    = optional(bool, false)
     store_via = optional(set(string), [])
     registry  = optional(object({ cidr = string, port = optional(number, 443) }), { cidr = "0.0.0.0/0" })
     inbox     = optional(object({ cidr = string, ports = optional(set(number), [443]) }))
     receivers = optional(object({ cidr = optional(string, "0.0.0.0/0"), ports = optional(set(number), [80, 443]) }), {})
   })
+  default  = {}
+  nullable = false
 }
 
 variable "trust_root" {
@@ -141,9 +144,9 @@ variable "pods" {
 }
 
 variable "wait_seconds" {
-  description = "Seconds to wait after an apply until all functions are ready (needs kubectl); 0: don't wait."
+  description = "Seconds that an apply waits for database, store and ledger, and then for the functions (needs kubectl); 0: don't wait."
   type        = number
-  default     = 600
+  default     = 1800
 }
 
 variable "broker" {

@@ -78,7 +78,7 @@ locals {
             timeoutSeconds       = f.seconds
             containers = [merge({
               name  = "function"
-              image = var.images[f.image]
+              image = coalesce(var.images[f.image], var.images.functions)
               env = concat(
                 [{ name = "FUNCTION_TARGET", value = name }],
                 [for key, value in local.settings_of[name] : { name = "POLYSHARE_${upper(key)}", value = value }],
@@ -142,23 +142,25 @@ locals {
             namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = caller } }
           }]
         }]
-        egress = [
-          for destination in setunion(f.reaches, ["dns"]) : {
-            to = [local.peers[destination]]
-            ports = flatten([for port in var.destinations[destination].ports : [
-              for protocol in destination == "dns" ? ["UDP", "TCP"] : ["TCP"] : { port = port, protocol = protocol }
-            ]])
-          } if contains(keys(var.destinations), destination)
-        ]
+        egress = [for destination in setunion(f.reaches, ["dns"]) : local.rules[destination] if contains(keys(local.rules), destination)]
       }
     }
   }
 
+  # A rule without peers allows its ports at any address.
   peers = {
+    for name, d in var.destinations : name => concat(
+      [for cidr in compact(concat([d.cidr], d.cidrs)) : { ipBlock = { cidr = cidr } }],
+      [for namespace in compact([d.namespace]) : merge(
+        { namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = namespace } } },
+        { for key, value in { podSelector = { matchLabels = d.labels } } : key => value if length(d.labels) > 0 },
+      )],
+    )
+  }
+  rules = {
     for name, d in var.destinations : name => merge(
-      { for key, value in { ipBlock = { cidr = d.cidr } } : key => value if d.cidr != null },
-      { for key, value in { namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = d.namespace } } } : key => value if d.cidr == null },
-      { for key, value in { podSelector = { matchLabels = d.labels } } : key => value if d.cidr == null && length(d.labels) > 0 },
+      { ports = flatten([for port in d.ports : [for protocol in name == "dns" ? ["UDP", "TCP"] : ["TCP"] : { port = port, protocol = protocol }]]) },
+      { for key, peers in { to = local.peers[name] } : key => peers if length(peers) > 0 },
     )
   }
 

@@ -10,15 +10,16 @@ variable "namespace" {
 }
 
 variable "images" {
-  description = "Images, by digest: `ledger` for anchor and prove, `functions` for all other functions."
+  description = "Images, by digest: `ledger` for anchor and prove, `page` for the page, `functions` for all other functions. Without `page`, the page shows no tables."
   type = object({
     functions = string
     ledger    = string
+    page      = optional(string)
   })
   nullable = false
 
   validation {
-    condition     = alltrue([for image in values(var.images) : can(regex("@sha256:[0-9a-f]{64}$", image))])
+    condition     = alltrue([for image in compact(values(var.images)) : can(regex("@sha256:[0-9a-f]{64}$", image))])
     error_message = "Name each image by its digest (name@sha256:…), so that the planned image is the one that runs."
   }
 }
@@ -50,11 +51,11 @@ variable "functions" {
     register_model   = { reaches = ["broker", "database", "store", "issuer", "registry"], seconds = 600 }
     query_status     = { reaches = ["database", "issuer"], secrets = ["database"], concurrency = 100 }
     fetch_asset      = { reaches = ["broker", "database", "store", "issuer", "ledger"], seconds = 600 }
-    translate        = { reaches = ["broker", "database", "store", "issuer"] }
+    translate        = { reaches = ["broker", "database", "store", "issuer", "registry"] }
     govern           = { reaches = ["broker", "database", "store", "issuer"] }
     catalogue        = { reaches = ["database", "issuer"], secrets = ["database"] }
     hf               = { reaches = ["broker", "database", "store", "issuer"], seconds = 600 }
-    page             = { reaches = ["broker", "database", "store", "issuer", "ledger", "registry"], seconds = 600 }
+    page             = { reaches = ["broker", "database", "store", "issuer", "ledger", "registry"], seconds = 600, image = "page" }
     mlaas            = { reaches = ["broker", "database", "store", "issuer", "ledger", "registry"], seconds = 600 }
     prove            = { reaches = ["database", "issuer", "ledger"], secrets = ["database"], image = "ledger" }
     webhooks         = { reaches = ["broker", "database", "issuer", "receivers"], secrets = ["events", "database"] }
@@ -79,8 +80,8 @@ variable "functions" {
     error_message = "A function name must have only lower-case letters and underscores."
   }
   validation {
-    condition     = alltrue([for f in values(var.functions) : contains(["functions", "ledger"], f.image)])
-    error_message = "The image of a function must be \"functions\" or \"ledger\"."
+    condition     = alltrue([for f in values(var.functions) : contains(["functions", "page", "ledger"], f.image)])
+    error_message = "The image of a function must be \"functions\", \"page\" or \"ledger\"."
   }
   validation {
     condition = alltrue([
@@ -190,20 +191,23 @@ variable "callers" {
 
 variable "destinations" {
   description = <<-EOT
-    Destinations for `reaches`, by name: pods in a namespace, selected by labels, or an address range. All functions
+    Destinations for `reaches`, by name: pods in a namespace, selected by labels, or address ranges. All functions
     can reach `dns`. Functions can't reach other destinations.
   EOT
   type = map(object({
     namespace = optional(string)
     labels    = optional(map(string), {})
     cidr      = optional(string)
+    cidrs     = optional(list(string), [])
     ports     = set(number)
   }))
   nullable = false
 
   validation {
-    condition     = alltrue([for d in values(var.destinations) : (d.namespace == null) != (d.cidr == null)])
-    error_message = "Set either namespace or cidr for each destination."
+    condition = alltrue([
+      for name, d in var.destinations : (d.namespace == null) != (d.cidr == null && length(d.cidrs) == 0) || (name == "dns" && d.namespace == null)
+    ])
+    error_message = "Set either namespace or address ranges (cidr, cidrs) for each destination. Only dns can have neither: it is then at any address."
   }
   validation {
     condition     = alltrue([for d in values(var.destinations) : d.cidr == null || can(cidrhost(d.cidr, 0))])

@@ -35,10 +35,8 @@ locals {
         policyTypes = ["Ingress", "Egress"]
         ingress     = [{ ports = [for port in [8443, 8080] : { port = port, protocol = "TCP" }] }]
         egress = concat(
+          [{ ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }], # DNS, at any address
           [{
-            to    = [{ namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = "kube-system" } } }]
-            ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }]
-            }, {
             to    = [for namespace in var.functions.via : { namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = namespace } } }]
             ports = [for port in var.functions.ports : { port = port, protocol = "TCP" }]
           }],

@@ -68,10 +68,7 @@ locals {
           },
         ]
         egress = [
-          {
-            to    = [{ namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = "kube-system" } } }]
-            ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }]
-          },
+          { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
           {
             to    = [{ podSelector = { matchLabels = { app = "validator" } } }]
             ports = [{ port = 30303, protocol = "TCP" }]
@@ -174,10 +171,7 @@ locals {
         podSelector = { matchLabels = { app = "ledger-deploy" } }
         policyTypes = ["Ingress", "Egress"]
         egress = [
-          {
-            to    = [{ namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = "kube-system" } } }]
-            ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }]
-          },
+          { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
           {
             to    = [{ podSelector = { matchLabels = { app = "validator" } } }]
             ports = [{ port = 8545, protocol = "TCP" }]
@@ -193,7 +187,7 @@ locals {
         labels = local.labels
       }
       spec = {
-        backoffLimit = 20 # the validators may still be starting
+        backoffLimit = 1000000 # the validators can be hours late, and no apply repeats a failed Job
         template = {
           metadata = { labels = merge(local.labels, { app = "ledger-deploy" }) }
           spec = {

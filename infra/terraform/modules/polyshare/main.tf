@@ -55,8 +55,13 @@ locals {
     Kafka                = { service = "kafka-broker-ingress", labels = { app = "kafka-broker-receiver" } }
   }[var.broker.class]
 
-  dns      = { namespace = "kube-system", labels = {}, cidr = null, ports = [53] }
-  api      = { namespace = null, labels = {}, cidr = var.network.api.cidr, ports = [var.network.api.port] }
+  # The resolver can be a pod, or a cache on the node, such as NodeLocal DNSCache.
+  dns = { ports = [53] }
+  api = {
+    cidrs = concat(var.network.api[*].cidr, flatten(var.network.api_server[*].cidrs))
+    ports = distinct(concat(var.network.api[*].port, flatten(var.network.api_server[*].ports)))
+  }
+
   external = { namespace = null, labels = {}, cidr = var.issuer.cidr, ports = [443] }
   broker   = { namespace = "knative-eventing", labels = local.ingress.labels, cidr = null, ports = [8080] }
   ledger = var.ledger.own != null ? module.ledger[0].destination : {
@@ -93,6 +98,8 @@ locals {
 
   url = var.address != null ? "https://${var.address.host}/{function}" : join(".", compact(["${var.scheme}://{function}", var.namespaces.functions, var.domain]))
 
+  parameters = merge({ image = var.images.functions, images = var.images.environments == null ? "" : var.images.environments }, var.jobs.parameters)
+
   # An existing store keeps its own address.
   serves_store = var.address != null && var.store.endpoint == null && var.store.public_endpoint == ""
 
@@ -108,6 +115,7 @@ locals {
       ledger_rpc         = var.ledger.own != null ? module.ledger[0].rpc : var.ledger.rpc
       runner             = "argo"
       runner_namespace   = var.namespaces.jobs
+      runner_images      = local.parameters.images
     },
     # With a domain, clients can bypass the gateway, and forge its header.
     var.address != null && var.domain == null ? { client_address_header = "Polyshare-Client" } : {},
@@ -186,7 +194,7 @@ module "functions" {
   source = "../functions"
 
   namespace                   = var.namespaces.functions
-  images                      = { functions = var.images.functions, ledger = var.images.ledger }
+  images                      = { functions = var.images.functions, page = var.images.page, ledger = var.images.ledger }
   settings                    = local.settings
   trust_root                  = var.trust_root
   secrets                     = var.store.by_role ? { store = "" } : {}
@@ -199,7 +207,7 @@ module "functions" {
   pods                        = var.pods
   image_pull_secret           = var.image_pull_secret
 
-  depends_on = [kubectl_manifest.closed]
+  depends_on = [kubectl_manifest.closed, terraform_data.set_up]
 }
 
 module "gateway" {
@@ -231,7 +239,7 @@ module "workflows" {
   source = "../workflows"
 
   namespace    = var.namespaces.jobs
-  parameters   = merge({ image = var.images.functions, images = var.images.environments == null ? "" : var.images.environments }, var.jobs.parameters)
+  parameters   = local.parameters
   functions    = { namespace = var.namespaces.functions, rights = module.functions.rights }
   destinations = local.step_destinations
   quota        = { hard = var.jobs.quota }

@@ -21,4 +21,6 @@ output "services" {
 output "namespaces" {
   description = "Namespaces of the functions and of the jobs."
   value       = var.namespaces
+
+  depends_on = [kubectl_manifest.namespace]
 }

@@ -25,6 +25,7 @@ variable "images" {
   type = object({
     functions    = string
     ledger       = string
+    page         = optional(string)
     environments = optional(string)
     postgres     = optional(string)
     seaweedfs    = optional(string)
@@ -149,26 +150,30 @@ variable "store" {
 
 variable "network" {
   description = <<-EOT
-    Addresses and namespaces for NetworkPolicies: namespaces of Knative Serving and its ingress (`callers`),
-    endpoint addresses of the API server (not those of its Service), whether the network plugin is Cilium,
-    namespaces of the store's ingress, and address
-    ranges of the KMS with the ledger's key, of the image registry, of the cloud with the inbox (setting
-    `inbox_url`) and its credentials, and of the receivers of webhooks.
+    Addresses and namespaces for NetworkPolicies: namespaces of Knative Serving and its ingress (`callers`), the API
+    server (`api_server`, from the module api-server, or a range in `api`, or both), whether the network plugin is
+    Cilium, namespaces of the store's ingress, and address ranges of the KMS with the ledger's key, of the image
+    registry, of the cloud with the inbox (setting `inbox_url`) and its credentials, and of the receivers of webhooks.
   EOT
   type = object({
-    callers   = optional(set(string), ["knative-serving", "kourier-system"])
-    api       = object({ cidr = string, port = optional(number, 6443) })
-    cilium    = optional(bool, false)
-    store_via = optional(set(string), [])
-    keys      = optional(object({ cidr = string, port = optional(number, 443) }))
-    inbox     = optional(object({ cidr = string, ports = optional(set(number), [443]) }))
-    registry  = optional(object({ cidr = string, port = optional(number, 443) }), { cidr = "0.0.0.0/0" })
-    receivers = optional(object({ cidr = optional(string, "0.0.0.0/0"), ports = optional(set(number), [80, 443]) }), {})
+    callers    = optional(set(string), ["knative-serving", "kourier-system"])
+    api        = optional(object({ cidr = string, port = optional(number, 6443) }))
+    api_server = optional(object({ cidrs = list(string), ports = set(number) }))
+    cilium     = optional(bool, false)
+    store_via  = optional(set(string), [])
+    keys       = optional(object({ cidr = string, port = optional(number, 443) }))
+    inbox      = optional(object({ cidr = string, ports = optional(set(number), [443]) }))
+    registry   = optional(object({ cidr = string, port = optional(number, 443) }), { cidr = "0.0.0.0/0" })
+    receivers  = optional(object({ cidr = optional(string, "0.0.0.0/0"), ports = optional(set(number), [80, 443]) }), {})
   })
   nullable = false
 
   validation {
-    condition     = can(cidrhost(var.network.api.cidr, 0))
+    condition     = var.network.api != null || var.network.api_server != null
+    error_message = "Set api_server to the output of the module api-server, or api to the server's address range."
+  }
+  validation {
+    condition     = var.network.api == null || can(cidrhost(var.network.api.cidr, 0))
     error_message = "Write the API server's address range like 10.0.0.1/32."
   }
 }
@@ -244,5 +249,11 @@ variable "broker" {
 variable "image_pull_secret" {
   description = "Name of a Secret of the type dockerconfigjson, in both namespaces. Every publisher can train with the images that it can read."
   type        = string
+  default     = null
+}
+
+variable "wait" {
+  description = "With it, an apply uses kubectl to create the functions only when database, store and ledger are set up, to restart failed functions, and to wait until all are ready. Each wait ends after `seconds`."
+  type        = object({ kubeconfig = string, seconds = number })
   default     = null
 }

@@ -142,10 +142,7 @@ locals {
         podSelector = { matchLabels = { app = "buckets" } }
         policyTypes = ["Ingress", "Egress"]
         egress = [
-          {
-            to    = [{ namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = "kube-system" } } }]
-            ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }]
-          },
+          { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
           {
             to = [merge(
               { for key, value in { podSelector = { matchLabels = { app = "store" } } } : key => value if local.is_own },
@@ -165,7 +162,7 @@ locals {
         labels = local.labels
       }
       spec = {
-        backoffLimit = 20 # the server may still be starting
+        backoffLimit = 1000000 # the server can be hours late, and no apply repeats a failed Job
         template = {
           metadata = { labels = merge(local.labels, { app = "buckets" }) }
           spec = {

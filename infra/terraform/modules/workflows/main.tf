@@ -48,6 +48,23 @@ locals {
     }
   }
 
+  # A rule without peers allows its ports at any address.
+  peers = {
+    for name, d in var.destinations : name => concat(
+      [for cidr in compact(concat([d.cidr], d.cidrs)) : { ipBlock = { cidr = cidr } }],
+      [for namespace in compact([d.namespace]) : merge(
+        { namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = namespace } } },
+        { for key, value in { podSelector = { matchLabels = d.labels } } : key => value if length(d.labels) > 0 },
+      )],
+    )
+  }
+  rules = {
+    for name, d in var.destinations : name => merge(
+      { ports = flatten([for port in d.ports : [for protocol in name == "dns" ? ["UDP", "TCP"] : ["TCP"] : { port = port, protocol = protocol }]]) },
+      { for key, peers in { to = local.peers[name] } : key => peers if length(peers) > 0 },
+    )
+  }
+
   own = {
     "policy/default" = {
       apiVersion = "networking.k8s.io/v1"
@@ -68,16 +85,7 @@ locals {
           ]
         }
         policyTypes = ["Ingress", "Egress"]
-        egress = [
-          for name, d in var.destinations : {
-            to = [merge(
-              { for key, value in { ipBlock = { cidr = d.cidr } } : key => value if d.cidr != null },
-              { for key, value in { namespaceSelector = { matchLabels = { "kubernetes.io/metadata.name" = d.namespace } } } : key => value if d.cidr == null },
-              { for key, value in { podSelector = { matchLabels = d.labels } } : key => value if d.cidr == null && length(d.labels) > 0 },
-            )]
-            ports = flatten([for port in d.ports : [for protocol in name == "dns" ? ["UDP", "TCP"] : ["TCP"] : { port = port, protocol = protocol }]])
-          }
-        ]
+        egress      = values(local.rules)
       }
     }
     "quota" = {

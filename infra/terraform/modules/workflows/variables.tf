@@ -33,13 +33,16 @@ variable "destinations" {
     namespace = optional(string)
     labels    = optional(map(string), {})
     cidr      = optional(string)
+    cidrs     = optional(list(string), [])
     ports     = set(number)
   }))
   nullable = false
 
   validation {
-    condition     = alltrue([for d in values(var.destinations) : (d.namespace == null) != (d.cidr == null)])
-    error_message = "Set either namespace or cidr for each destination."
+    condition = alltrue([
+      for name, d in var.destinations : (d.namespace == null) != (d.cidr == null && length(d.cidrs) == 0) || (name == "dns" && d.namespace == null)
+    ])
+    error_message = "Set either namespace or address ranges (cidr, cidrs) for each destination. Only dns can have neither: it is then at any address."
   }
 }
 

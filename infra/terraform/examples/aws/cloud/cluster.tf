@@ -121,7 +121,7 @@ resource "aws_iam_openid_connect_provider" "cluster" {
 
 resource "aws_ecr_repository" "this" {
   for_each = toset([
-    "functions", "ledger", "gateway", "env-gate", "env-sklearn", "env-torch",
+    "functions", "page", "ledger", "gateway", "env-gate", "env-sklearn", "env-torch",
     "env-translator-onnx", "env-translator-sklearn", "env-translator-torch",
   ])
 

@@ -14,6 +14,12 @@ module "controllers" {
   small     = var.controllers.small
 }
 
+module "api_server" {
+  source = "../../../modules/api-server"
+
+  kubeconfig = var.kubeconfig
+}
+
 module "polyshare" {
   source = "../../../modules/polyshare"
 
@@ -25,9 +31,16 @@ module "polyshare" {
   trust_root = var.trust_root
   database   = { url = var.cloud.database, at = { cidr = var.cloud.cidr } }
   ledger     = { rpc = var.ledger.rpc, at = { cidr = var.ledger.cidr, port = var.ledger.port } }
-  network    = { callers = try(module.controllers[0].callers, var.callers), api = { cidr = var.cloud.cidr, port = 443 }, keys = { cidr = "0.0.0.0/0" } }
   jobs       = var.jobs
   scale      = var.scale
+  wait       = var.wait_seconds > 0 ? { kubeconfig = var.kubeconfig, seconds = var.wait_seconds } : null
+
+  network = {
+    callers    = try(module.controllers[0].callers, var.callers)
+    api        = { cidr = var.cloud.cidr, port = 443 } # EKS replaces its API servers with others in the VPC
+    api_server = module.api_server.destination
+    keys       = { cidr = "0.0.0.0/0" }
+  }
 
   settings = merge(
     { ledger_kms_key = var.cloud.writer_key, inbox_role = var.cloud.roles.inbox },

@@ -38,8 +38,6 @@ resource "kubectl_manifest" "password" {
   yaml_body         = each.value
   server_side_apply = true
   force_conflicts   = true
-
-  depends_on = [module.polyshare]
 }
 
 check "password" {

@@ -27,7 +27,7 @@ variable "cloud" {
 
 variable "images" {
   description = "Images, by digest, in the repositories of ../cloud, as infra/images/publish.sh prints them."
-  type        = object({ functions = string, ledger = string, environments = optional(string), gateway = optional(string) })
+  type        = object({ functions = string, ledger = string, page = optional(string), environments = optional(string), gateway = optional(string) })
 }
 
 variable "controllers" {
@@ -105,4 +105,10 @@ variable "external_secrets" {
     condition     = !var.external_secrets || var.cloud.password != null
     error_message = "Apply ../cloud again, and write its output `workloads` to cloud.auto.tfvars.json."
   }
+}
+
+variable "wait_seconds" {
+  description = "Seconds that an apply waits for database, store and ledger, and then for the functions (needs kubectl); 0: don't wait."
+  type        = number
+  default     = 1800
 }

@@ -105,7 +105,7 @@ run "private_images_kafka_and_cilium" {
   assert {
     condition = [
       for name, m in module.functions.manifests : name if strcontains(jsonencode(m), "DOCKER_CONFIG") && strcontains(jsonencode(m), ".dockerconfigjson")
-    ] == ["service/mlaas", "service/page", "service/register_model"]
+    ] == ["service/mlaas", "service/page", "service/register_model", "service/translate"]
     error_message = "The functions that read the pull secret are not those that resolve tags."
   }
   assert {
@@ -169,5 +169,56 @@ run "one_address_replaces_the_functions_host_names" {
   assert {
     condition     = !can(regex("sweep|anchor|run-job|complete-job", module.gateway[0].manifests.config.data.Caddyfile))
     error_message = "The gateway serves an internal function."
+  }
+}
+
+run "the_api_server_is_reached_at_all_its_addresses_and_dns_at_any" {
+  command = plan
+
+  variables {
+    network = { api_server = { cidrs = ["10.0.1.5/32", "172.20.0.1/32"], ports = [443] } }
+  }
+
+  assert {
+    condition = alltrue([
+      for policy in [module.functions.manifests["policy/run_job"], module.workflows.manifests["policy/steps"]] : contains(
+        [for rule in policy.spec.egress : jsonencode(rule)],
+        jsonencode({ ports = [{ port = 443, protocol = "TCP" }], to = [for cidr in var.network.api_server.cidrs : { ipBlock = { cidr = cidr } }] }),
+      )
+    ])
+    error_message = "The runner or the steps can't reach the API server."
+  }
+  assert {
+    condition = alltrue(flatten([
+      for part in [module.functions, module.workflows, module.database, module.storage] : [
+        for manifest in values(part.manifests) : [
+          for rule in try(manifest.spec.egress, []) : (rule.ports[0].port == 53) == !can(rule.to)
+        ]
+      ]
+    ]))
+    error_message = "DNS is limited to some addresses, or another port is not."
+  }
+}
+
+run "no_api_server_is_refused" {
+  command = plan
+
+  variables {
+    network = {}
+  }
+
+  expect_failures = [var.network]
+}
+
+run "only_the_page_has_its_image" {
+  command = plan
+
+  variables {
+    images = merge(var.images, { page = "registry.example.org/page@sha256:7777777777777777777777777777777777777777777777777777777777777777" })
+  }
+
+  assert {
+    condition     = [for name, manifest in module.functions.manifests : name if strcontains(jsonencode(manifest), "/page@")] == ["service/page"]
+    error_message = "The page lacks its image, or another function has it."
   }
 }

@@ -1,5 +1,15 @@
 mock_provider "kubectl" {}
 
+override_data {
+  target = module.api_server.data.external.this
+  values = { result = { addresses = "172.20.0.1 10.40.1.5 ", ports = "443 443 " } }
+}
+
+override_data {
+  target = module.polyshare.data.external.failed
+  values = { result = { revisions = "" } }
+}
+
 variables {
   kubeconfig = "README.md" # any file
   images = {

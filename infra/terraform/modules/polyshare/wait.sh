@@ -1,0 +1,43 @@
+#!/bin/sh
+# The steps of wait.tf. KUBECONFIG, NAMESPACE and TIMEOUT come from there.
+#   set-up   waits for the Jobs that migrate the database, create the buckets and deploy the contracts
+#   failed   prints the revisions that Knative has given up on, as JSON
+#   ready    restarts those, and waits for all functions and triggers
+set -eu
+
+k() { kubectl -n "$NAMESPACE" "$@"; }
+
+wait_for() {
+  k wait --timeout="$TIMEOUT" "$@" && return
+  echo "polyshare doctor --cluster --namespace $NAMESPACE names the cause. Fix it, then apply again." >&2
+  exit 1
+}
+
+failed_revisions() {
+  k get configurations.serving.knative.dev -l app.kubernetes.io/part-of=polyshare -o go-template='
+    {{- range .items}}{{$newest := .status.latestCreatedRevisionName}}
+      {{- range .status.conditions}}{{if and $newest (eq .type "Ready") (eq .status "False")}}{{$newest}} {{end}}{{end}}
+    {{- end}}'
+}
+
+case $1 in
+set-up)
+  # The owner's Secret is deleted once the contracts exist. The Job of a later release then never starts.
+  owner=$(k get secret polyshare-ledger-owner --ignore-not-found -o name)
+  jobs=$(k get jobs -l app.kubernetes.io/part-of=polyshare -o name)
+  for job in $jobs; do
+    case $job in */ledger-deploy-*) [ -n "$owner" ] || continue ;; esac
+    wait_for --for=condition=Complete "$job"
+  done
+  ;;
+failed)
+  # Before the first apply, the cluster may not know Knative.
+  printf '{"revisions": "%s"}\n' "$(failed_revisions 2>/dev/null)"
+  ;;
+ready)
+  for revision in $(failed_revisions); do
+    k delete revisions.serving.knative.dev "$revision" --ignore-not-found --wait=false # Knative creates it again
+  done
+  wait_for --for=condition=Ready ksvc,trigger,broker,pingsource --all
+  ;;
+esac
