@@ -94,6 +94,12 @@ test-cluster: setup-dev  ## jobs on the cluster that KUBECONFIG names; says what
 test-e2e: setup-dev .make/geth-quorum  ## the whole platform on the cluster that KUBECONFIG names, by Terraform (TESTS="-k …" selects some); says what is missing (tests/platform/conftest.py)
 	$(BIN)/pytest -rs -s --timeout 5400 tests/platform $(TESTS)
 
+test-upgrade: setup-dev .make/geth-quorum  ## as test-e2e, but the last release deploys the platform, and this checkout upgrades it
+	$(BIN)/pytest -rs -s --timeout 5400 tests/platform/upgrade.py
+
+test-images: setup-dev  ## build the image of each environment, and run a job in it (needs podman; TESTS="-k …" selects some)
+	$(BIN)/pytest -rs --timeout 3600 tests/images $(TESTS)
+
 openapi: setup-dev  ## derive docs/openapi.json from the functions' routes, and the schema of proofs
 	$(BIN)/python -m polyshare.web.openapi > .make/openapi.json && mv .make/openapi.json docs/openapi.json
 	$(BIN)/python -m polyshare.verify.schema > .make/schema.json && mv .make/schema.json docs/proof.schema.json
@@ -101,8 +107,8 @@ openapi: setup-dev  ## derive docs/openapi.json from the functions' routes, and 
 docs: setup-dev  ## derive the references in docs/: Python API, commands, settings
 	$(BIN)/python -m tests.support.references
 
-images: setup  ## the images of functions and ledger, each built twice: the digests must be the same (see infra/images/build.sh)
-	@for image in functions ledger; do \
+images: setup  ## the images of the functions, each built twice: the digests must be the same (see infra/images/build.sh)
+	@for image in functions page ledger; do \
 	  first=$$(infra/images/build.sh $$image) && again=$$(infra/images/build.sh $$image) || exit 1; \
 	  test "$$first" = "$$again" || { echo "$$image is not the same twice: $$first, $$again"; exit 1; }; echo "$$image $$again"; done
 
@@ -115,7 +121,7 @@ LOCK := $(BIN)/uv pip compile -q --universal --generate-hashes --no-emit-index-u
 
 # From conda-forge, for the tests. `make setup` installs bubblewrap alone, where the system has none.
 PROGRAMS := bubblewrap caddy 'nodejs 24.*' postgresql $(if $(filter x86_64,$(shell uname -m)),minio-server)
-TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' terraform-provider-http go-nocgo
+TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' terraform-provider-external terraform-provider-http go-nocgo
 CI_PYTHON := 'python 3.11.*'
 TERRAFORM := $(CURDIR)/.make/terraform
 
@@ -130,7 +136,8 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --only-binary :none: --group formats -o requirements/formats.txt
 	$(LOCK) --group datasets -o requirements/datasets.txt
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
-	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster --extra tables -o requirements/functions.txt
+	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster -o requirements/functions.txt
+	$(LOCK) -c requirements/functions.txt pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra tables -o requirements/page.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
 	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS) $(CI_PYTHON)
 
@@ -215,4 +222,4 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 	@touch $@
 
 -include contracts/contracts.mk
-.PHONY: help docs onnxruntime test-slow test-exhaustive images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-keycloak test-podman test-inboxes test-cluster test-e2e routes test-terraform
+.PHONY: help docs onnxruntime test-slow test-exhaustive images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-keycloak test-podman test-inboxes test-cluster test-e2e test-upgrade test-images routes test-terraform

@@ -1,7 +1,7 @@
 """`python requirements/programs.py FOLDER NAME…`: install exactly these programs from conda-forge into a folder.
 
 programs-<platform>.lock fixes versions and hashes; `--lock` in place of the folder writes it anew. On platforms without
-such a file, the newest versions are installed.
+such a file, the newest versions are installed. Set RUNS_AT if the folder will be moved, such as into an image.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ async def main(folder: str, *names: str) -> None:
         lines = (f"{record.name.normalized} =={record.version}[sha256={record.sha256.hex()}]\n" for record in records)
         lock.write_text("".join(sorted(lines)), "utf-8")
     else:
-        await install(records, Path(folder).resolve())  # programs know their folder
+        runs_at = os.environ.get("RUNS_AT")  # programs know their folder
+        await install(records, Path(folder).resolve(), alternative_target_prefix=runs_at)
 
 
 asyncio.run(main(*sys.argv[1:]))

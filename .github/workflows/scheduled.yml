@@ -24,6 +24,8 @@ jobs:
           - test-qbft
           - test-contracts test-witness test-inboxes
           - test-keycloak test-podman
+          - test-images TESTS="-k 'torch or tensorflow'"
+          - test-images TESTS="-k 'not torch and not tensorflow'"
           - test-simulation
           - test-faults
     steps:

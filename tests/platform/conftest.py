@@ -18,6 +18,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -29,6 +30,7 @@ from tests.platform.node import Node
 from tests.platform.user import User
 from tests.support.cluster.images import Registry
 from tests.support.cluster.world import kubectl
+from tests.support.paths import ROOT
 
 
 def _missing() -> str | None:
@@ -56,7 +58,13 @@ def figures() -> Iterator[Figures]:
 
 
 @pytest.fixture(scope="session")
-def deployment(tmp_path_factory: pytest.TempPathFactory, figures: Figures) -> Iterator[Deployment]:
+def checkout() -> Path:
+    """The checkout whose images and Terraform modules are deployed first."""
+    return ROOT
+
+
+@pytest.fixture(scope="session")
+def deployment(tmp_path_factory: pytest.TempPathFactory, figures: Figures, checkout: Path) -> Iterator[Deployment]:
     """The applied deployment; always destroyed at the end, unless KEEP=1."""
     missing = _missing()
     if missing is not None:
@@ -69,7 +77,7 @@ def deployment(tmp_path_factory: pytest.TempPathFactory, figures: Figures) -> It
     with ExitStack() as undone:
         node.make_room(undone)
         node.add_volumes(undone)
-        made = Deployment(tmp_path_factory.mktemp("deployment"), registry, base, node)
+        made = Deployment(tmp_path_factory.mktemp("deployment"), registry, base, node, checkout)
         if os.environ.get("KEEP"):
             undone.pop_all()
         else:

@@ -20,9 +20,7 @@ from tests.platform import images
 from tests.platform.node import CLASS, Node
 from tests.support.cluster.images import Registry
 from tests.support.cluster.world import get, kubectl, wait
-from tests.support.paths import ROOT
 
-EXAMPLE = ROOT / "infra/terraform/examples/kubernetes"
 NAMESPACE, JOBS = "polyshare", "polyshare-jobs"
 HOST, RECEIVER = "models.polyshare.test", "receiver.default.svc.cluster.local"
 _INGRESSES = {
@@ -40,12 +38,13 @@ def has_controllers() -> bool:
 class Deployment:
     """`home` contains the secrets, the variables and the state."""
 
-    def __init__(self, home: Path, registry: Registry, base: str, node: Node) -> None:
-        self.home, self.registry, self.node = home, registry, node
+    def __init__(self, home: Path, registry: Registry, base: str, node: Node, checkout: Path) -> None:
+        self.home, self.registry, self.node, self._base = home, registry, node, base
         self.secrets, self.certificate = home / "secrets", home / "tls.crt"
         self._environ = {**os.environ, "TF_DATA_DIR": str(home / "terraform"), "TF_IN_AUTOMATION": "1", "TF_INPUT": "0"}
         self._variables = home / "test.tfvars.json"
-        self._variables.write_text(json.dumps(self._describe(images.make(registry, base))))
+        self._has_controllers = has_controllers()
+        self.use(checkout)
         self._secrets("make")
         self._secrets("apply")  # the first thing that is on the cluster
         self.renew_certificate()
@@ -53,6 +52,11 @@ class Deployment:
         for namespace in (NAMESPACE, JOBS):
             login = "--docker-server=registry.polyshare.test", "--docker-username=a", "--docker-password=b"
             kubectl("-n", namespace, "create", "secret", "docker-registry", "login", *login)
+
+    def use(self, checkout: Path) -> None:
+        """Publish the images of a checkout. The next apply has them, and its Terraform modules."""
+        self._checkout = checkout
+        self._variables.write_text(json.dumps(self._describe(images.make(self.registry, self._base, checkout))))
 
     def renew_certificate(self) -> None:
         """Put a new certificate for the address in its Secret."""
@@ -65,14 +69,15 @@ class Deployment:
         kubectl("apply", "-f", "-", stdin=secret)
 
     def _describe(self, made: dict[str, Any]) -> dict[str, Any]:
-        api = get("-n", "default", "endpointslices", "-l", "kubernetes.io/service-name=kubernetes")["items"][0]
         host, port = urlsplit(f"//{self.registry.host}").hostname or "", urlsplit(f"//{self.registry.host}").port or 80
         network: dict[str, Any] = {
-            "api": {"cidr": f"{api['endpoints'][0]['addresses'][0]}/32", "port": api["ports"][0]["port"]},
             "registry": {"cidr": f"{ipaddress.ip_address(socket.gethostbyname(host))}/32", "port": port},
         }
+        if not (self._checkout / "infra/terraform/modules/api-server").exists():  # format 3 asks for its address
+            api = get("-n", "default", "endpointslice", "kubernetes")
+            network["api"] = {"cidr": f"{api['endpoints'][0]['addresses'][0]}/32", "port": api["ports"][0]["port"]}
         controllers = None
-        if has_controllers():
+        if self._has_controllers:
             theirs = get("-n", "knative-serving", "configmap", "config-network")["data"]
             ingress = theirs.get("ingress-class", theirs.get("ingress.class", "kourier")).partition(".")[0]
             network["callers"] = ["knative-serving", _INGRESSES.get(ingress, ingress)]
@@ -122,7 +127,7 @@ class Deployment:
         return [f"-state={self.home / 'terraform.tfstate'}", *(f"-var-file={file}" for file in files)]
 
     def _terraform(self, *arguments: str, expect: tuple[int, ...] = (0,)) -> int:
-        command = ["terraform", f"-chdir={EXAMPLE}", *arguments]
+        command = ["terraform", f"-chdir={self._checkout}/infra/terraform/examples/kubernetes", *arguments]
         done = subprocess.run(
             [*command, "-no-color"], env=self._environ, capture_output=True, text=True, timeout=2400, check=False
         )
@@ -130,8 +135,11 @@ class Deployment:
         return done.returncode
 
     def _secrets(self, command: str, *arguments: str) -> str:
-        script = [sys.executable, str(ROOT / "infra/terraform/make_secrets.py"), command, str(self.secrets), *arguments]
-        return subprocess.run(script, capture_output=True, text=True, timeout=120, check=True).stdout.strip()
+        script = [sys.executable, self._checkout / "infra/terraform/make_secrets.py", command, self.secrets, *arguments]
+        environ = {**os.environ, "PYTHONPATH": str(self._checkout / "shared")}
+        return subprocess.run(
+            script, env=environ, capture_output=True, text=True, timeout=120, check=True
+        ).stdout.strip()
 
 
 def pods(selector: str, namespace: str = NAMESPACE) -> list[str]:

@@ -18,17 +18,18 @@ from tests.support.paths import BIN, ROOT
 
 ENVIRONMENTS = os.environ.get("POLYSHARE_TEST_ENVIRONMENTS", "").split()  # none: the default of publish.sh
 _TOOLS = ("cat", "chmod", "chown", "cp", "mkdir", "mv", "rm", "sed")  # called by start.sh of database and ledger
+_POSTGRES = "/usr/lib/postgresql/18"
 _USERS = b"root:x:0:0::/:/bin/sh\npostgres:x:999:999::/tmp:/bin/sh\nnonroot:x:65532:65532::/tmp:/bin/sh\n"
 
 
-def make(registry: Registry, base: str) -> dict[str, Any]:
+def make(registry: Registry, base: str, checkout: Path) -> dict[str, Any]:
     """The variables that publish.sh prints for Terraform; `base` (name:tag there) has a shell and busybox."""
     servers = {
         name.upper(): os.environ.get(name.upper()) or _theirs(registry, base, name)
         for name in ("postgres", "seaweedfs", "validator", "gateway")
     }
-    command = [ROOT / "infra/images/publish.sh", f"{registry.host}/polyshare", *ENVIRONMENTS]
-    environ = {**os.environ, **servers}
+    command = [checkout / "infra/images/publish.sh", f"{registry.host}/polyshare", *ENVIRONMENTS]
+    environ = {**os.environ, **servers, "PYTHONPATH": str(checkout / "shared")}
     done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=3600, check=False)
     assert done.returncode == 0, f"publish.sh: {done.stderr[-2000:]}"
     return dict(json.loads(done.stdout))
@@ -39,11 +40,10 @@ def _theirs(registry: Registry, base: str, name: str) -> str:
     files["/etc/passwd"] = _USERS
     config: dict[str, object] = {"Env": ["PATH=/usr/local/bin:/usr/bin:/bin"], "Cmd": None}
     if name == "postgres":
-        folder = ROOT / ".make/postgresql"
+        folder = ROOT / ".make/postgresql-image"
         install = [BIN / "python", ROOT / "requirements/programs.py", folder, "postgresql"]
-        subprocess.run(install, check=True, timeout=300)
-        files[str(folder)] = folder  # its programs look for their files there
-        files["/usr/lib/postgresql/18"] = str(folder)
+        subprocess.run(install, env={**os.environ, "RUNS_AT": _POSTGRES}, check=True, timeout=300)
+        files[_POSTGRES] = folder
         files["/usr/lib/locale/C.utf8"] = Path("/usr/lib/locale/C.utf8")  # a small base image has none
     elif name == "seaweedfs":
         files["/usr/bin/weed"] = (BIN / "weed").read_bytes()

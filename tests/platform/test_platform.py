@@ -48,9 +48,7 @@ def test_second_terraform_plan_is_empty(deployment: Deployment) -> None:
 
 
 def test_doctor_reports_a_healthy_cluster(user: User) -> None:
-    given = {name: os.environ[name] for name in ("KUBECONFIG", "PATH")}
-    command = ("doctor", "--cluster", "--namespace", NAMESPACE, "--json")
-    findings = json.loads(user.polyshare(*command, expect=None, environ=given).stdout)
+    findings = user.on_cluster("doctor")
     wrong = [found for found in findings["findings"] if not found["well"]]
     assert not wrong, wrong
 
@@ -131,6 +129,14 @@ def test_one_address_serves_page_hub_and_store_but_no_internal_function(user: Us
     hub = {**user.environ, "HF_ENDPOINT": f"https://{HOST}/hf", "HF_TOKEN": token}
     made = subprocess.run([sys.executable, "-c", script], env=hub, capture_output=True, text=True, check=True)
     assert made.stdout.strip() == f"https://{HOST}/hf/datasets/acme/pushed"
+
+
+def test_the_page_shows_a_table(user: User, deployment: Deployment) -> None:
+    """Only the image `page` has the reader."""
+    (user.home / "towns.csv").write_text("town,weight\nGraz,3.5\n")
+    dataset = user.json("dataset", "add", "towns.csv")["id"]
+    signed_in = {"authorization": f"Bearer {deployment.token()}"}
+    assert "Graz" in httpx.get(f"https://{HOST}/page/assets/{dataset}", headers=signed_in, timeout=120).text
 
 
 def test_a_webhook_gets_its_event(user: User, deployment: Deployment) -> None:
@@ -326,8 +332,7 @@ def test_check_finds_no_damage_from_outside_and_inside(user: User) -> None:
     with user.client() as client:
         asset = client.add_dataset(small(user.home / "checked" / "a.bin"), name="checked").id
         wait(lambda: client.status(asset).anchored, 120)
-    given = {name: os.environ[name] for name in ("KUBECONFIG", "PATH")}
-    outside = json.loads(user.polyshare("check", "--cluster", "--namespace", NAMESPACE, "--json", environ=given).stdout)
+    outside = user.on_cluster("check")
     assert outside["objects"] > 0
     user.verified(asset)  # wakes fetch_asset
     pod = get("-n", NAMESPACE, "pods", "-l", "serving.knative.dev/service=fetch-asset")["items"][0]["metadata"]["name"]

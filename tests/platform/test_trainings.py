@@ -2,6 +2,9 @@
 
 import json
 
+from huggingface_hub import snapshot_download
+
+from tests.platform.deployment import Deployment
 from tests.platform.user import User
 from tests.support import wheels
 from tests.support.cluster.world import wait
@@ -14,23 +17,34 @@ pathlib.Path(os.environ["SM_MODEL_DIR"], "seen.json").write_text(json.dumps([len
 """
 
 
-def finished(user: User, asset: str, state: str) -> None:
-    status = user.until(asset, state, "failed", seconds=1500)
-    assert status["state"] == state, status
-    wait(lambda: user.status(asset).get("result_anchored"), 120)
-    user.verified(asset)
-
-
 def test_pytorch_trains_and_is_translated(user: User) -> None:
     dataset = user.json("dataset", "add", str(ROOT / "examples/digits"))["id"]
     model = user.json("model", "add", "--dataset", dataset, "--image", "uv:torch")["id"]
-    finished(user, model, "trained")
-    finished(user, wait(lambda: user.status(model).get("translation"), 120), "translated")
+    user.finished(model, "trained")
+    user.finished(wait(lambda: user.status(model).get("translation"), 120), "translated")
 
 
 def test_imported_onnx_file_is_translated(user: User) -> None:
     model = user.json("model", "import", str(ROOT / "tests/vectors/translation-format-2/model.onnx"))["id"]
-    finished(user, user.json("translate", model)["id"], "translated")
+    user.finished(user.json("translate", model)["id"], "translated")
+
+
+def test_imported_transformers_model_is_translated(user: User) -> None:
+    wanted = ["*.json", "*.txt", "model.safetensors"]
+    folder = snapshot_download(
+        "cross-encoder/ms-marco-MiniLM-L6-v2", allow_patterns=wanted, local_dir=user.home / "hub"
+    )
+    model = user.json("model", "import", str(folder))["id"]
+    translation = user.json("translate", model)["id"]
+    user.finished(translation, "translated")
+    assert (user.home / f"fetched-{translation}/tokenizer.json").is_file()
+
+
+def test_a_missing_environment_is_refused_with_its_command(user: User, deployment: Deployment) -> None:
+    dataset = user.json("dataset", "add", str(ROOT / "examples/digits"))["id"]
+    refused = user.polyshare("model", "add", "--dataset", dataset, "--image", "uv:jax", expect=None)
+    assert refused.returncode
+    assert f"infra/images/build.sh uv:jax {deployment.registry.host}/polyshare/env-" in refused.stderr
 
 
 def test_own_packages_and_many_small_files(user: User) -> None:
@@ -45,5 +59,5 @@ def test_own_packages_and_many_small_files(user: User) -> None:
     dataset = user.json("dataset", "add", str(rows))["id"]
     train = "model", "add", "--dataset", dataset, "--image", "uv:sklearn", "--source", str(code), "--no-translate"
     model = user.json(*train)["id"]
-    finished(user, model, "trained")
+    user.finished(model, "trained")
     assert json.loads((user.home / f"fetched-{model}/seen.json").read_bytes()) == [10_000, "1.0"]

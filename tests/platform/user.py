@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 from pathlib import Path
 from typing import Any
 
 from polyshare import Client
 from polyshare.client import Profile
+from tests.platform.deployment import NAMESPACE
 from tests.support.cluster.world import wait
 from tests.support.machine import Machine
 
@@ -35,6 +37,19 @@ class User(Machine):
 
         wait(over, seconds, lambda: f"{asset} is not {states}: {json.dumps(found)[:3000]}")
         return found
+
+    def finished(self, asset: str, state: str) -> None:
+        """Wait until a job has ended in this state, and verify its result."""
+        status = self.until(asset, state, "failed", seconds=1500)
+        assert status["state"] == state, status
+        wait(lambda: self.status(asset).get("result_anchored"), 120)
+        self.verified(asset)
+
+    def on_cluster(self, *command: str) -> dict[str, Any]:
+        """The answer of an operator's command, which uses KUBECONFIG."""
+        given = {name: os.environ[name] for name in ("KUBECONFIG", "PATH")}
+        options = "--cluster", "--namespace", NAMESPACE, "--json"
+        return dict(json.loads(self.polyshare(*command, *options, expect=None, environ=given).stdout))
 
     def verified(self, asset: str) -> dict[str, Any]:
         """Fetch an asset again and verify it; returns its document."""

@@ -1,0 +1,104 @@
+"""A real job in the image of each `uv:` environment, under podman (`make test-images`).
+
+The images are built by infra/images/build.sh, and removed after each test. To test published ones instead, set
+POLYSHARE_TEST_IMAGES to their prefix; PULL_ARGS has further options for podman pull.
+"""
+
+import os
+import shutil
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from polyshare.jobs import steps
+from polyshare.jobs.argo.images import EnvironmentImage
+from polyshare.sandbox import container, environment
+from polyshare.sandbox.run import Prepared
+from tests.support.paths import ROOT
+
+TRAINERS = [name for name in environment.names() if not name.startswith(("gate", "translator"))]
+GATES = [name for name in environment.names() if name.startswith("gate")]
+ROWS = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(200))
+
+pytestmark = pytest.mark.skipif(not shutil.which("podman"), reason="there is no podman on PATH")
+
+
+@pytest.mark.parametrize("trainer", TRAINERS)
+def test_a_trainer_and_its_translator(trainer, jobs):
+    model = jobs.perform("train", {"train": {"rows.csv": ROWS}}, environment=pinned(trainer))
+    jobs.translate({"model": model, "test": {"rows.csv": ROWS}}, f"translator-{trainer}", "gate")
+
+
+@pytest.mark.parametrize("gate", GATES)
+def test_a_gate_and_the_translator_of_onnx(gate, jobs):
+    """On the CPU, which every build of ONNX Runtime has."""
+    model = (ROOT / "tests/vectors/translation-format-2/model.onnx").read_bytes()
+    jobs.translate({"model": {"model.onnx": model}}, "translator-onnx", gate)
+
+
+def test_no_environment_is_left_out():
+    assert {*TRAINERS, *GATES, *(f"translator-{name}" for name in (*TRAINERS, "onnx"))} == set(environment.names())
+
+
+@pytest.fixture
+def jobs(platform, client, tmp_path):
+    made = Jobs(platform, client, tmp_path)
+    yield made
+    if made.images:
+        subprocess.run(["podman", "rmi", *made.images.values()], check=True, capture_output=True)
+
+
+def pinned(name):
+    return environment.resolve(f"uv:{name}")
+
+
+class Jobs:
+    """Performs jobs with all their runs in images, as a cluster does."""
+
+    def __init__(self, platform, client, folder):
+        self.platform, self.client, self.folder = platform, client, folder
+        self.images = {}
+
+    def perform(self, action, channels, **document):
+        job = self.platform.add(action, channels, wall=900, **document)
+        work = self.folder / job.id
+        work.mkdir()
+        steps.perform(job, self.client, steps.Place(work, work, sandbox=InImage, prepare=self._prepare))
+        completion = self.platform.completions[job.id]
+        assert completion["outcome"] != "failed", completion["reason"]
+        return self.platform.result(job)
+
+    def translate(self, channels, translator, gate):
+        environments = {"environment": pinned(translator), "gate": pinned(gate)}
+        files = self.perform("translate", channels, translate={"opset": None}, **environments)
+        assert {"model.onnx", "certificate.json"} <= files.keys()
+        assert set(environments.values()) <= self.images.keys()
+
+    def _prepare(self, reference, *_):
+        if reference not in self.images:
+            self.images[reference] = _image(reference)
+        return Prepared(reference, image=self.images[reference], python="python")
+
+
+def _image(reference):
+    image = EnvironmentImage.of(reference, os.environ.get("POLYSHARE_TEST_IMAGES", ""))
+    if image.prefix:
+        subprocess.run(["podman", "pull", "-q", *os.environ.get("PULL_ARGS", "").split(), str(image)], check=True)
+        return str(image)
+    build = [ROOT / "infra/images/build.sh", f"uv:{image.name}"]
+    subprocess.run(build, env={**os.environ, "ENGINE": "podman"}, check=True)
+    return f"localhost/polyshare-uv-{image.name}:built"
+
+
+class InImage:
+    """podman, with the image's own PATH, and its entry point as the command `python`."""
+
+    def __init__(self, _reference):
+        self._engine = container.probe()
+        self.name, self.gaps = self._engine.name, self._engine.gaps
+
+    def run(self, run, **options):
+        assert run.command[0] == "python"
+        environ = {name: value for name, value in run.environ.items() if name != "PATH"}
+        return self._engine.run(replace(run, command=run.command[1:], environ=environ), **options)

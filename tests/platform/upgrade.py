@@ -1,0 +1,50 @@
+"""`make test-upgrade`: the last release deploys a cluster, and this checkout upgrades it.
+
+`make test-e2e` does not collect this file, because its own deployment has the same namespaces.
+"""
+
+import shutil
+
+import pytest
+
+from tests.platform.deployment import NAMESPACE
+from tests.support import releases
+from tests.support.cluster.world import kubectl, wait
+from tests.support.paths import ROOT
+
+
+@pytest.fixture(scope="session")
+def checkout(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("release") / "checkout"
+    shutil.copytree(releases.checkout(releases.RELEASES[max(releases.RELEASES)]), folder, symlinks=True)
+    (folder / ".venv").symlink_to(ROOT / ".venv")
+    return folder
+
+
+def test_an_upgrade_keeps_all_assets_and_runs_new_jobs(deployment, user, figures):
+    dataset = user.json("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")["id"]
+    before = {asset: user.verified(asset) for asset in (dataset, *trained(user, "--name", "forest"))}
+    user.polyshare("alias", "set", "acme/forest", "production")
+    kubectl("-n", NAMESPACE, "delete", "secret", "polyshare-ledger-owner")  # as the guide advises
+
+    deployment.use(ROOT)
+    figures.add("upgrade until all is ready, s", f"{deployment.apply():.0f}")
+
+    assert deployment.is_as_planned()
+    for asset, document in before.items():
+        shutil.rmtree(user.home / f"fetched-{asset}")
+        after = user.verified(asset)
+        assert (after["files"], after["contract"]) == (document["files"], document["contract"])
+    assert user.json("show", "acme/forest@production")["id"] in before
+    trained(user, "--name", "forest", "--param", "seed=2")
+    assert user.json("show", "acme/forest")["version"] == 2
+    assert user.on_cluster("check")["damage"] == []
+
+
+def trained(user, *options):
+    """A new model and its translation, both verified."""
+    model = user.json("model", "add", "--dataset", "acme/digits", "--image", "uv:sklearn", *options)["id"]
+    user.finished(model, "trained")
+    translation = wait(lambda: user.status(model).get("translation"), 120)
+    user.finished(translation, "translated")
+    return model, translation
