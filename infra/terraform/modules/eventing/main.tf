@@ -13,6 +13,11 @@ locals {
   ]...)
   missing = setsubtract(values(local.pairs)[*].function, keys(var.services))
 
+  # Without a config, Knative fills in that of a channel, with which a Kafka broker is never ready.
+  class_configs = { Kafka = { name = "kafka-broker-config", namespace = "knative-eventing" } }
+  class_config  = lookup(local.class_configs, var.broker.class, null)
+  config        = var.broker.config != null ? var.broker.config : local.class_config
+
   broker = {
     apiVersion = "eventing.knative.dev/v1"
     kind       = "Broker"
@@ -24,7 +29,7 @@ locals {
     }
     spec = merge(
       { delivery = local.delivery },
-      var.broker.config == null ? {} : { config = merge({ apiVersion = "v1", kind = "ConfigMap" }, var.broker.config) },
+      local.config == null ? {} : { config = merge({ apiVersion = "v1", kind = "ConfigMap" }, local.config) },
     )
   }
 

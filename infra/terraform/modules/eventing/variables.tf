@@ -16,7 +16,7 @@ variable "services" {
 }
 
 variable "broker" {
-  description = "Name of the Broker, its class, and the ConfigMap that configures it (null: the cluster's default)."
+  description = "Name of the Broker, its class, and the ConfigMap that configures it (null: kafka-broker-config in knative-eventing for the class Kafka, otherwise the cluster's default)."
   type = object({
     name   = optional(string, "polyshare")
     class  = optional(string, "MTChannelBasedBroker")

@@ -71,3 +71,40 @@ run "a_wrong_backoff_is_refused" {
 
   expect_failures = [var.delivery]
 }
+
+run "a_channel_based_broker_has_the_default_config_of_the_cluster" {
+  command = plan
+
+  assert {
+    condition     = !contains(keys(output.manifests["broker"].spec), "config")
+    error_message = "Knative refuses to change the config of an existing Broker."
+  }
+}
+
+run "a_kafka_broker_has_the_config_of_kafka" {
+  command = plan
+
+  variables {
+    broker = { class = "Kafka" }
+  }
+
+  assert {
+    condition = jsonencode(output.manifests["broker"].spec.config) == jsonencode({
+      apiVersion = "v1", kind = "ConfigMap", name = "kafka-broker-config", namespace = "knative-eventing"
+    })
+    error_message = "The Broker would get the config of a channel, and never be ready."
+  }
+}
+
+run "an_explicit_config_wins" {
+  command = plan
+
+  variables {
+    broker = { class = "Kafka", config = { name = "own", namespace = "polyshare" } }
+  }
+
+  assert {
+    condition     = output.manifests["broker"].spec.config.name == "own" && output.manifests["broker"].spec.config.namespace == "polyshare"
+    error_message = "The Broker ignores its config."
+  }
+}
