@@ -46,9 +46,9 @@ variable "namespaces" {
 }
 
 variable "cluster" {
-  description = "Kubernetes version, nodes, and address ranges that can reach the API server over the internet. `volumes`: install the EBS driver. `network_policies`: let the VPC CNI enforce them; leave it off if you install Calico or Cilium."
+  description = "Kubernetes version (null: a new cluster gets the default of EKS, and an existing one keeps its version), nodes, and address ranges that can reach the API server over the internet. `volumes`: install the EBS driver. `network_policies`: let the VPC CNI enforce them; leave it off if you install Calico or Cilium."
   type = object({
-    version          = optional(string, "1.34")
+    version          = optional(string)
     instances        = optional(list(string), ["m7i.xlarge"])
     min              = optional(number, 3)
     max              = optional(number, 12)

@@ -1,0 +1,52 @@
+# The Kubernetes version of a cluster changes only on request.
+mock_provider "aws" {
+  mock_data "aws_availability_zones" {
+    defaults = { names = ["eu-central-1a", "eu-central-1b"] }
+  }
+  mock_data "aws_partition" {
+    defaults = { partition = "aws" }
+  }
+  mock_data "aws_iam_policy_document" {
+    defaults = { json = "{}" }
+  }
+  mock_resource "aws_iam_role" {
+    defaults = { arn = "arn:aws:iam::123456789012:role/cluster" }
+  }
+  mock_resource "aws_kms_key" {
+    defaults = { arn = "arn:aws:kms:eu-central-1:123456789012:key/data" }
+  }
+}
+
+variables {
+  name    = "acme-polyshare"
+  region  = "eu-central-1"
+  cluster = { public_cidrs = ["203.0.113.7/32"] }
+}
+
+run "a_cluster_gets_the_requested_version" {
+  plan_options {
+    target = [aws_eks_cluster.this]
+  }
+
+  variables {
+    cluster = { public_cidrs = ["203.0.113.7/32"], version = "1.33" }
+  }
+
+  assert {
+    condition     = aws_eks_cluster.this.version == "1.33"
+    error_message = "The requested version is ignored."
+  }
+}
+
+run "the_default_keeps_the_version_of_an_existing_cluster" {
+  command = plan
+
+  plan_options {
+    target = [aws_eks_cluster.this]
+  }
+
+  assert {
+    condition     = aws_eks_cluster.this.version == "1.33"
+    error_message = "An apply would upgrade the cluster."
+  }
+}
