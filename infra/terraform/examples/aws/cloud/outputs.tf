@@ -41,6 +41,8 @@ output "workloads" {
       namespaces = var.namespaces
       password   = local.password
       volumes    = var.cluster.volumes
+
+      visibility_seconds = aws_sqs_queue.inbox.visibility_timeout_seconds
     }
   }
 }

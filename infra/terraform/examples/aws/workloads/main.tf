@@ -79,7 +79,14 @@ locals {
       metadata   = { name = "inbox", namespace = "polyshare-inbox" }
       spec = {
         aws = {
-          sqs  = { arn = var.cloud.queue, region = var.cloud.region, autoCreateQueue = false, greedy = true, maxMessagesPerPoll = 10 }
+          sqs = {
+            arn                = var.cloud.queue
+            region             = var.cloud.region
+            autoCreateQueue    = false
+            greedy             = true
+            maxMessagesPerPoll = 10
+            visibilityTimeout  = var.cloud.visibility_seconds # if it is missing, Knative overrides the queue's with 0
+          }
           auth = { secret = { ref = { name = "polyshare-inbox" } } }
         }
         sink = {

@@ -22,6 +22,8 @@ variable "cloud" {
     namespaces = optional(object({ functions = optional(string, "polyshare"), jobs = optional(string, "polyshare-jobs") }), {})
     password   = optional(string)
     volumes    = optional(bool, false)
+
+    visibility_seconds = optional(number, 120)
   })
 }
 

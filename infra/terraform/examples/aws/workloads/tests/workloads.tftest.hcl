@@ -72,3 +72,18 @@ run "settings_volumes_and_password_reach_the_functions" {
     error_message = "The roles trust another namespace."
   }
 }
+
+run "the_source_has_the_visibility_timeout_of_the_queue" {
+  command = plan
+
+  variables {
+    cloud = merge(var.cloud, { visibility_seconds = 300 })
+  }
+
+  expect_failures = [check.password]
+
+  assert {
+    condition     = yamldecode(kubectl_manifest.source.yaml_body).spec.aws.sqs.visibilityTimeout == 300
+    error_message = "The source would receive messages with a visibility timeout of 0 seconds."
+  }
+}
