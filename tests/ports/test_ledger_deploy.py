@@ -21,7 +21,7 @@ from polyshare.ledger.embedded import node
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rpc import Nodes, Rpc, hexadecimal
+from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
 from polyshare.settings import Settings
 from tests.support.ledger_world import CHAINS, Assets, Chain, Deployed, chain, free_port, qbft, read_contract_of
 
@@ -322,3 +322,34 @@ def test_logs_are_complete_or_refused(anvil: Chain) -> None:
     assert len(logs(anvil, 15)["result"]) == 16
     assert "no longer has" in logs(anvil, 14, "0x20")["error"]["message"]
     assert read_rights(anvil.rpc, registry).writers is None
+
+
+class LimitedLogs(Rpc):
+    """A node that searches a limited number of blocks for logs, as Besu does. Records the ranges that it accepts."""
+
+    def __init__(self, url: str, limit: int) -> None:
+        super().__init__(url)
+        self._limit = limit
+        self.searched: list[range] = []
+
+    def call(self, method: str, *params: Any) -> object:
+        if method == "eth_getLogs":
+            last = params[0].get("toBlock", "latest")
+            end = self.height() if last == "latest" else int(last, 16)
+            blocks = range(int(params[0]["fromBlock"], 16), end + 1)
+            if len(blocks) > self._limit:
+                raise NodeRefused("Requested range exceeds maximum RPC range limit")
+            self.searched.append(blocks)
+        return super().call(method, *params)
+
+
+def test_writers_are_found_on_a_node_that_limits_the_range_of_logs(anvil: Chain) -> None:
+    registry, late = anvil.trust_root.registry, b"w" * 20
+    anvil.rpc.call("anvil_mine", 300)
+    send(anvil.rpc, anvil.owner, 1337, allow(registry, late))
+    for limit in (5000, 200, 100):
+        with LimitedLogs(anvil.rpc.url, limit) as rpc:
+            assert read_rights(rpc, registry).writers == tuple(sorted([anvil.writer.address, late]))
+        assert [block for blocks in rpc.searched for block in blocks] == list(range(anvil.rpc.height() + 1))
+    with LimitedLogs(anvil.rpc.url, 0) as rpc:
+        assert read_rights(rpc, registry).writers is None

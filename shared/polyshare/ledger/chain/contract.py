@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sys
 import time
+from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
@@ -25,14 +26,17 @@ sys.setrecursionlimit(_limit)
 from eth_utils.abi import function_abi_to_4byte_selector, get_abi_input_types
 from web3 import Web3
 from web3.contract import Contract
+from web3.contract.contract import ContractEvent
 from web3.exceptions import BadFunctionCallOutput, TransactionNotFound
 from web3.providers import BaseProvider
-from web3.types import BlockIdentifier, Nonce, RPCEndpoint, RPCResponse, TxReceipt
+from web3.types import BlockIdentifier, EventData, Nonce, RPCEndpoint, RPCResponse, TxReceipt
 from web3.utils import get_create_address
 
 # Errors of geth, GoQuorum, Besu and anvil for a known transaction, or another one with the same nonce.
 _KNOWN = ("already known", "known transaction", "already imported", "nonce too low", "underpriced")
 _FIRST_POLL, _LONGEST_POLL = 0.005, 0.25  # seconds
+_BESU_LOG_RANGE = 5000  # blocks: the default of --rpc-max-logs-range
+_SMALLEST_LOG_RANGE = 100  # blocks: with a lower limit, the search of a chain takes too many requests
 
 
 def view(rpc: Rpc, registry: bytes, function: str, *arguments: object, block: BlockIdentifier = "latest") -> Any:
@@ -52,8 +56,8 @@ def is_writer(rpc: Rpc, registry: bytes, address: bytes, block: BlockIdentifier 
 
 
 def named_writers(rpc: Rpc, registry: bytes) -> set[bytes]:
-    """The accounts that were ever allowed or forbidden to write."""
-    logs = _registry(rpc, registry).events.WriterAllowed().get_logs(from_block=0)
+    """The accounts that were ever allowed or forbidden to write. Raises NodeRefused if the node can't search logs."""
+    logs = _all_logs(_registry(rpc, registry).events.WriterAllowed(), rpc.height())
     return {octets(log["args"]["writer"]) for log in logs}
 
 
@@ -128,6 +132,25 @@ def wait_for_receipt(rpc: Rpc, transaction: bytes, seconds: float) -> TxReceipt 
             return None
         time.sleep(min(pause, left))
         pause = min(pause * 1.5, _LONGEST_POLL)
+
+
+def _all_logs(event: ContractEvent, height: int) -> Iterator[EventData]:
+    """The logs of an event up to a block, searched in ranges that the node accepts.
+
+    Nodes have no common error for a range that is too large, so each refusal leads to a smaller range.
+    """
+    first, span = 0, height + 1
+    while first <= height:
+        last = min(first + span - 1, height)
+        try:
+            logs = event.get_logs(from_block=first, to_block=last)
+        except NodeRefused:
+            if span <= _SMALLEST_LOG_RANGE:
+                raise
+            span = min(span // 2, _BESU_LOG_RANGE)
+            continue
+        yield from logs
+        first = last + 1
 
 
 class _Provider(BaseProvider):

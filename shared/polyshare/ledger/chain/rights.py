@@ -61,7 +61,7 @@ def accepting(rpc: Rpc, registry: bytes, by: bytes) -> list[Step]:
 def _writers(rpc: Rpc, registry: bytes) -> tuple[bytes, ...] | None:
     try:
         named = named_writers(rpc, registry)
-    except NodeRefused:  # for example by Besu's --rpc-max-logs-range
+    except NodeRefused:  # even for a small range of blocks
         return None
     if not has_logs(rpc, 0):
         return None
