@@ -6,7 +6,7 @@ import re
 import tempfile
 import unicodedata
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from os import PathLike
 from pathlib import Path
 from typing import Any
@@ -15,7 +15,7 @@ from urllib.parse import unquote, urlsplit, urlunsplit
 from polyshare.client.integrations import hub
 from polyshare.domain.manifest import check_path, is_own
 from polyshare.domain.selection import Selection
-from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
+from polyshare.errors import Forbidden, Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.transport.hashing import sha256_files
 from polyshare.transport.progress import Progress
 
@@ -73,6 +73,8 @@ def _get(url: str, folder: Path, progress: Progress) -> Path:
         ):
             if answer.status_code in (404, 410):
                 raise NotFound(f"there is nothing at {url}")
+            if answer.status_code in (401, 403):
+                raise _denied(url, answer.headers.get("x-error-code"))
             answer.raise_for_status()
             progress.begin("downloading", int(answer.headers.get("content-length", 0)))
             for piece in answer.iter_bytes():
@@ -84,6 +86,18 @@ def _get(url: str, folder: Path, progress: Progress) -> Path:
     return target
 
 
+def _denied(url: str, code: str | None) -> Forbidden:
+    """The error for a URL that needs credentials. `code` is the Hub's name for the reason."""
+    if code == "GatedRepo":
+        return Forbidden(
+            f"{_public(url)} is gated: accept the repository's terms, set HF_TOKEN, and import hf://ORG/NAME/FILE"
+        )
+    return Forbidden(
+        f"access to {_public(url)} is denied: download the file yourself, or, for a file on the Hugging Face Hub, "
+        "set HF_TOKEN and import hf://ORG/NAME/FILE"
+    )
+
+
 def _download(
     url: str, folder: Path, progress: Progress, selection: Selection, all_formats: bool
 ) -> tuple[Path, dict[str, Any]]:
@@ -93,13 +107,16 @@ def _download(
 
     try:
         is_hub = hub.is_repository(url)
-        pinned, fields = hub.pinned(url) if is_hub else (url, {})
-        files, root = url_to_fs(pinned)
-        return _copy(files, root, folder, progress, selection, all_formats or not is_hub), fields
+        with hub.refusals(url) if url.startswith("hf://") else nullcontext():
+            pinned, fields = hub.pinned(url) if is_hub else (url, {})
+            files, root = url_to_fs(pinned)
+            return _copy(files, root, folder, progress, selection, all_formats or not is_hub), fields
     except PolyshareError:
         raise
     except FileNotFoundError as error:
         raise NotFound(f"there is nothing at {url}" + (f": {error.__cause__}" if error.__cause__ else "")) from error
+    except PermissionError as error:
+        raise Forbidden(f"access to {url} is denied: check your credentials ({error})") from error
     except ValueError as error:
         raise Invalid(f"{url}: {error}") from error
     except ImportError as error:
