@@ -53,6 +53,7 @@ def install(out: Output, names: tuple[str, ...]) -> None:
     pinned = [
         resolve(f"uv:{name.removeprefix('uv:')}") for name in names
     ]  # a wrong name is an error before any is installed
+    _warn_of_old_gpus(pinned)
     with out.steps() as report:
         for reference in pinned:
             prepare(reference, cache, report)
@@ -88,6 +89,17 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
             echo(f"removed uv:{e.name}, {_size(e)}, {_digest(e.reference)}")
 
     out.answer({"removed": chosen}, print_text)
+
+
+def _warn_of_old_gpus(references: list[str]) -> None:
+    """Only a warning, because uv:torch also trains on the CPU."""
+    from polyshare.sandbox import cuda, gpus
+
+    names = [reference.partition("@")[0] for reference in references if cuda.uses_cuda_13(reference)]
+    cards = gpus.cards() if names else []
+    if cuda.are_all_old(cards):
+        echo(f"warning: {' and '.join(names)} can't use this machine's GPUs: {cuda.problem(cards)}", err=True)
+        echo(f"instead, {cuda.ADVICE}", err=True)
 
 
 def _choose(there: list[Environment], text: str) -> Environment:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from polyshare.errors import Invalid, Unavailable
-from polyshare.sandbox import gpus
+from polyshare.sandbox import cuda, gpus
 from polyshare.sandbox.environment import machine_class
 from polyshare.sandbox.run import Mount
 
@@ -44,6 +44,10 @@ class Target:
     gpu: bool = False
 
     def __post_init__(self) -> None:
+        if self.provider.needs_gpu and cuda.uses_cuda_13(self.provider.environment):
+            cards = gpus.cards()
+            if cuda.are_all_old(cards):
+                raise Invalid(f"{cuda.problem(cards)}: {cuda.INFERENCE_ADVICE}")
         if self.provider.needs_gpu or self.gpu:
             found = gpus.gpu_devices()
             if not found:

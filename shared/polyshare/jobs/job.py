@@ -22,7 +22,8 @@ class Job:
     deadline: float  # Unix seconds
     requires: Mapping[str, str] = field(default_factory=dict)
     """Of the runner: organisation (they take turns), most_jobs and most_gpus (that it may use at a time), gpus,
-    gpu_type, cpus (if requested) or useful_cpus (for its inputs), and volume (bytes for inputs and outputs)."""
+    gpu_type, cuda ("13" if its GPUs must support that version), cpus (if requested) or useful_cpus (for its inputs),
+    and volume (bytes for inputs and outputs)."""
 
 
 class RunState(enum.StrEnum):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from polyshare.errors import Misconfigured
@@ -17,6 +17,17 @@ _READ_ONLY = ("/sys", "/opt/rocm")  # also read by GPU libraries
 _ROOT = Path("/")
 _CSV = "--format=csv,noheader"
 _WSL = "usr/lib/wsl/lib"  # where Windows puts its driver's libraries
+# A row of nvidia-smi. Its PCI domain has eight digits, and the kernel's has four. An unknown capability is "[N/A]".
+_CARD = re.compile(r"\w*(?P<bus>\w{4}:\w\w:\w\w\.\w), (?P<model>.+), (?:(?P<major>\d+)\.(?P<minor>\d+)|\[.*\])")
+
+
+@dataclass(frozen=True, slots=True)
+class Card:
+    """A GPU of NVIDIA. Its compute capability and its device file are None if the driver does not report them."""
+
+    model: str
+    capability: tuple[int, int] | None
+    device: Path | None
 
 
 def gpu_devices(root: Path = _ROOT) -> tuple[Path, ...]:
@@ -80,6 +91,20 @@ def models(root: Path = _ROOT) -> tuple[str, str] | None:
     if any(named):
         return ", ".join(filter(None, named)), f"amdgpu {text(Path('/sys/module/amdgpu/version')).strip()}".strip()
     return None
+
+
+def cards(root: Path = _ROOT) -> list[Card]:
+    """NVIDIA's GPUs as nvidia-smi lists them; none if it is missing or fails."""
+    of_wsl = root / _WSL / "nvidia-smi"
+    program = str(of_wsl) if of_wsl.exists() else "nvidia-smi"
+    rows = _output(program, "--query-gpu=pci.bus_id,name,compute_cap", _CSV).splitlines()
+    devices = {file.parent.name: root / f"dev/nvidia{number}" for number, file in _nvidia_cards(root).items()}
+    found = []
+    for row in filter(None, map(_CARD.fullmatch, rows)):
+        device = root / "dev/dxg" if of_wsl.exists() else devices.get(row["bus"].lower())
+        capability = (int(row["major"]), int(row["minor"])) if row["major"] else None
+        found.append(Card(row["model"], capability, device))
+    return found
 
 
 def _nvidia_cards(root: Path) -> dict[str, Path]:

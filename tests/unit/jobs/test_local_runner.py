@@ -21,12 +21,14 @@ from tests.support.job_platform import Platform
 from tests.support.machine import wait_until
 from tests.support.paths import CACHE
 
-# A runner on a machine with one GPU. Any device file will do.
+# A runner on a machine with one GPU, which is too old for CUDA 13. Any device file will do.
 PROGRAM = """
 import sys
 from pathlib import Path
 from polyshare.jobs.local import Daemon
-Daemon(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), gpus=(Path("/dev/full"),)).run()
+from polyshare.sandbox.gpus import Card
+card = Card("Tesla V100", (7, 0), Path("/dev/full"))
+Daemon(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), gpus=(card.device,), cards=[card]).run()
 """
 BUSY = b"""
 import json, os, time
@@ -124,6 +126,15 @@ def test_jobs_share_the_only_gpu_one_after_the_other(
         assert times[-1]["gpus"] == count
     assert times[0]["to"] < times[1]["from"]
     assert times[2]["from"] < times[1]["from"], "a job without a GPU does not wait for one"
+
+
+def test_a_training_with_cuda_13_is_refused_on_an_old_gpu(
+    platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]
+) -> None:
+    job = train(platform, spool, 1, cuda="13")
+    started.append(running(spool, 1))
+    reason = platform.wait(job, 60)["reason"]
+    assert "does not support Tesla V100: train in your own oci: image with CUDA 12.6 wheels, or on the CPU" in reason
 
 
 @pytest.mark.parametrize("requires", [{"cpus": "2"}, {}], ids=["current", "queued by 2ee372d"])

@@ -69,3 +69,12 @@ def test_jobs_beyond_the_slots_are_bounded_and_share_no_gpu() -> None:
     schedule = Schedule(range(2), gpus=(Path("gpu"),))
     waiting = [entry(n, organisation=n, gpus=int(n in (0, 2))) for n in range(9)]
     assert [grant.entry.name for grant in schedule.admit(waiting, now=1000)] == ["0", "1", "3", "4"]
+
+
+def test_a_job_with_cuda_13_waits_for_a_new_gpu_and_others_use_the_old_one() -> None:
+    old, new = Path("old"), Path("new")
+    schedule = Schedule(range(8), gpus=(old, new), old_gpus=frozenset({old}))
+    waiting = [entry(0, gpus=1, cuda=13), entry(1, gpus=1, cuda=13), entry(2, gpus=1), entry(3)]
+    assert {grant.entry.name: grant.gpus for grant in schedule.admit(waiting)} == {"0": (new,), "2": (old,), "3": ()}
+    schedule.release("0")
+    assert [grant.gpus for grant in schedule.admit([waiting[1]])] == [(new,)]

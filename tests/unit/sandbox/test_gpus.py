@@ -9,7 +9,7 @@ import pytest
 
 from polyshare.errors import Misconfigured
 from polyshare.jobs import contract
-from polyshare.sandbox import gpus
+from polyshare.sandbox import cuda, environment, gpus
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared, Run
 
@@ -74,3 +74,34 @@ def test_environments_find_the_driver_of_gke(tmp_path: Path, image: str, path: s
     layout.make()
     run = contract.training(Prepared(image), layout, {}, [], Limits(gpus=1), tmp_path / "log")
     assert run.environ.get("LD_LIBRARY_PATH") == path
+
+
+@pytest.mark.parametrize(
+    ("capability", "old"), [("6.1", ["nvidia0"]), ("7.0", ["nvidia0"]), ("7.5", []), ("12.0", []), ("[N/A]", [])]
+)
+def test_an_old_gpu_is_found_beside_a_new_one(booted: Path, capability: str, old: list[str]) -> None:
+    rows = f"00000000:17:00.0, Tesla T4, 7.5\n00000000:65:00.0, Other, {capability}"
+    write(booted / "bin/nvidia-smi", f"#!/bin/sh\necho '{rows}'\n")
+    cards = gpus.cards(booted)
+    assert [card.model for card in cards] == ["Tesla T4", "Other"]
+    assert [device.name for device in cuda.old_devices(cards)] == old
+    assert not cuda.are_all_old(cards)
+
+
+def test_no_gpu_is_old_if_nvidia_smi_fails(booted: Path) -> None:
+    assert not cuda.are_all_old(gpus.cards(booted))
+
+
+@pytest.mark.parametrize(("second", "old"), [("6.1", ["dxg"]), ("8.9", [])])
+def test_the_device_of_wsl_is_old_only_if_all_gpus_are(tmp_path: Path, second: str, old: list[str]) -> None:
+    rows = f"00000000:01:00.0, NVIDIA GeForce GTX 1080, 6.1\n00000000:0A:00.0, Other, {second}"
+    write(tmp_path / "usr/lib/wsl/lib/nvidia-smi", f"#!/bin/sh\necho '{rows}'\n")
+    assert [device.name for device in cuda.old_devices(gpus.cards(tmp_path))] == old
+
+
+def test_the_environments_with_cuda_13_are_those_of_the_locks() -> None:
+    for name in environment.names():
+        has_wheels = any(package.endswith("-cu13") for package in environment.versions(f"uv:{name}"))
+        assert cuda.uses_cuda_13(f"uv:{name}") == (has_wheels and not name.startswith("translator")), name
+    assert not cuda.uses_cuda_13("uv:torch@sha256:" + "0" * 64)
+    assert not cuda.uses_cuda_13("oci:own")

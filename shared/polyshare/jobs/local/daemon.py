@@ -12,6 +12,7 @@ import shutil
 import signal
 import sys
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from multiprocessing import get_context
@@ -26,9 +27,9 @@ from polyshare.jobs.local.schedule import Grant, Schedule
 from polyshare.jobs.local.spool import Entry, make_spool, read_entries
 from polyshare.jobs.sizing import Capacity
 from polyshare.jobs.steps import Place, give_up, perform
-from polyshare.sandbox import container, environment, machine, scratch
+from polyshare.sandbox import container, cuda, environment, machine, scratch
 from polyshare.sandbox.choose import choose
-from polyshare.sandbox.gpus import gpus
+from polyshare.sandbox.gpus import Card, cards, gpus
 from polyshare.sandbox.processes import die_with
 from polyshare.sandbox.run import Sandbox
 
@@ -61,9 +62,17 @@ class Daemon:
     process does not affect other jobs.
     """
 
-    def __init__(self, spool: Path, cache: Path, slots: int | None = None, gpus: tuple[Path, ...] = ()) -> None:
-        self._spool, self._cache, self._gpus = spool, cache, gpus
-        self._schedule = Schedule(os.sched_getaffinity(0), slots, gpus)
+    def __init__(
+        self,
+        spool: Path,
+        cache: Path,
+        slots: int | None = None,
+        gpus: tuple[Path, ...] = (),
+        cards: Sequence[Card] = (),
+    ) -> None:
+        """`gpus` are the device files that jobs can use; `cards` describe those of NVIDIA."""
+        self._spool, self._cache, self._gpus, self._cards = spool, cache, gpus, cards
+        self._schedule = Schedule(os.sched_getaffinity(0), slots, gpus, cuda.old_devices(cards))
         self._idle_ticks = machine.idle_ticks()  # at the last reading of the spool
         self._changed = self._next_reading = 0.0  # the spool's time of modification; a monotonic time
         self._owner = hashlib.sha256(str(spool.resolve()).encode()).hexdigest()[:16]
@@ -205,10 +214,8 @@ class Daemon:
                 spare_cores=grant.spare_cores,
                 capacity=Capacity(machine.usable_memory(), shutil.disk_usage(work).free),
             )
-            if entry.gpus > len(self._gpus):
-                needs = f"the training needs {entry.gpus} GPU{'s' * (entry.gpus > 1)}"
-                has = f"this machine has {len(self._gpus) or 'none'} that jobs can use"
-                give_up(entry.job, client, place, f"{needs}, but {has}: train with a lower --gpus, or elsewhere")
+            if entry.gpus > len(self._schedule.usable_gpus(entry)):
+                give_up(entry.job, client, place, self._lack_of_gpus(entry))
             elif tries.failures < MOST_FAILURES:
                 perform(entry.job, client, place, cancelled=cancelled)
             else:
@@ -229,6 +236,15 @@ class Daemon:
             except Unavailable:
                 _log.exception("job %s", name)
 
+    def _lack_of_gpus(self, entry: Entry) -> str:
+        """The reason why a training can never get its GPUs on this machine."""
+        usable = self._schedule.usable_gpus(entry)
+        needs = f"the training needs {entry.gpus} GPU{'s' * (entry.gpus > 1)}"
+        has = f"this machine has {len(usable) or 'none'}"
+        if usable == self._gpus:
+            return f"{needs}, but {has} that jobs can use: train with a lower --gpus, or elsewhere"
+        return f"{needs}, but {has} that its environment can use. {cuda.problem(self._cards)}: {cuda.TRAINING_ADVICE}"
+
 
 def main() -> None:
     """Run the daemon until SIGTERM or SIGINT."""
@@ -240,7 +256,7 @@ def main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("httpx").setLevel(logging.WARNING)  # it logs presigned URLs
     os.umask(0o022)  # sandboxes read mounted files with another uid; the spool itself is private
-    daemon = Daemon(chosen.spool, chosen.cache, chosen.slots, gpus())
+    daemon = Daemon(chosen.spool, chosen.cache, chosen.slots, gpus(), cards())
 
     def end(_number: int, _frame: FrameType | None) -> None:
         daemon.stop()

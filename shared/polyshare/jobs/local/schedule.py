@@ -36,8 +36,15 @@ class Schedule:
     that leave it enough. Ingests mostly wait for the store, so they have slots of their own and no cores.
     """
 
-    def __init__(self, cores: Iterable[int], slots: int | None = None, gpus: tuple[Path, ...] = ()) -> None:
-        self._cores, self._gpus = sorted(cores), gpus
+    def __init__(
+        self,
+        cores: Iterable[int],
+        slots: int | None = None,
+        gpus: tuple[Path, ...] = (),
+        old_gpus: frozenset[Path] = frozenset(),
+    ) -> None:
+        """`old_gpus` are the `gpus` that CUDA 13 does not support."""
+        self._cores, self._gpus, self._old_gpus = sorted(cores), gpus, old_gpus
         self._slots = slots or max(2, len(self._cores) - 1)
         self._turns: dict[str, int] = {}  # organisation → number of its last start
         self._running: dict[str, Grant] = {}  # by spool name
@@ -64,6 +71,12 @@ class Schedule:
         """Free the slot, cores and GPUs of a job."""
         del self._running[name]
 
+    def usable_gpus(self, entry: Entry) -> tuple[Path, ...]:
+        """The GPUs on which a job can run, free or not."""
+        if entry.needs_cuda_13:
+            return tuple(gpu for gpu in self._gpus if gpu not in self._old_gpus)
+        return self._gpus
+
     def _next(self, queue: list[Entry], running: list[Grant]) -> Entry | None:
         """The first job in turn for which cores are free."""
         capacity = max(len(self._cores), self._slots)
@@ -86,9 +99,9 @@ class Schedule:
 
         Leaves out those that wait for GPUs, or for their organisation's other jobs.
         """
-        jobs, gpus = Counter(one.entry.organisation for one in running), len(self._free_gpus())
+        jobs = Counter(one.entry.organisation for one in running)
         for entry in sorted(queue, key=lambda e: (jobs[e.organisation], self._turns.get(e.organisation, 0), e.order)):
-            waits_for_gpus = gpus < entry.gpus <= len(self._gpus)
+            waits_for_gpus = len(self._free_gpus(entry)) < entry.gpus <= len(self.usable_gpus(entry))
             if not waits_for_gpus and _is_within_maxima(entry, running):
                 yield entry
 
@@ -106,11 +119,11 @@ class Schedule:
         cores = sorted(self._cores, key=lambda core: (users[core], core in borrowed, -idle.get(core, 0)))
         count = self._core_count(entry)
         spare = tuple(core for core in cores[count:] if not users[core])
-        return Grant(entry, frozenset(cores[:count]), spare, self._free_gpus()[: entry.gpus])
+        return Grant(entry, frozenset(cores[:count]), spare, self._free_gpus(entry)[: entry.gpus])
 
-    def _free_gpus(self) -> tuple[Path, ...]:
+    def _free_gpus(self, entry: Entry) -> tuple[Path, ...]:
         used = {gpu for one in self._running.values() for gpu in one.gpus}
-        return tuple(gpu for gpu in self._gpus if gpu not in used)
+        return tuple(gpu for gpu in self.usable_gpus(entry) if gpu not in used)
 
 
 def _is_within_maxima(entry: Entry, running: list[Grant]) -> bool:

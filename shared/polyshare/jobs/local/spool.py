@@ -50,6 +50,10 @@ class Entry:
     def gpus(self) -> int:
         return int(self.job.requires.get("gpus", 0))
 
+    @property
+    def needs_cuda_13(self) -> bool:
+        return self.job.requires.get("cuda") == "13"
+
 
 class LocalRunner:
     """The runner port on a spool folder. The folder is private, because it contains the jobs' tokens."""

@@ -16,6 +16,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
+from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.job import Job as Attempt
 from polyshare.jobs.sizing import limits_of
 from polyshare.operations.jobs.requests import readable_inputs
@@ -142,8 +143,20 @@ def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -
         **({"cpus": str(limits.cpus)} if "cpus" in chosen else {"useful_cpus": str(useful)}),
         "gpus": str(limits.gpus),
         "gpu_type": request.get("gpu_type", ""),
+        **({"cuda": "13"} if limits.gpus and _needs_cuda_13(connection, asset) else {}),
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),
     }
+
+
+def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:
+    """Whether a training uses the CUDA 13 wheels of its environment. Its own packages can replace PyTorch."""
+    from polyshare.sandbox.cuda import uses_cuda_13
+
+    if not uses_cuda_13((asset.request or {}).get("environment", "")):
+        return False
+    packages = sa.select(parents.c.parent).where(parents.c.asset == asset.id, parents.c.role == PACKAGES)
+    own_torch = sa.select(files.c.path).where(files.c.asset.in_(packages), files.c.path.like("torch-%.whl"))
+    return connection.scalar(own_torch.limit(1)) is None
 
 
 def _lost_input(connection: sa.Connection, row: Job, asset: Asset, now: float) -> str | None:

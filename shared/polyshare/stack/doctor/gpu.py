@@ -11,7 +11,7 @@ from polyshare.errors import PolyshareError
 from polyshare.hardware import run as onnx
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.jobs import contract
-from polyshare.sandbox import environment, gpus
+from polyshare.sandbox import cuda, environment, gpus
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.stack.doctor.machine import Finding
@@ -42,6 +42,9 @@ _ROW, _ANSWER = "4,5\n", 2 * 4 + 3 * 5
 
 def examine_gpus(cache: Path, say: Callable[[str], None]) -> list[Finding]:
     """`cache` is the folder of environments; `say` shows progress. Raises nothing: a check that fails is a finding."""
+    cards = gpus.cards()
+    if cuda.are_all_old(cards):
+        return [Finding("GPUs", False, cuda.problem(cards), cuda.ADVICE)]
     found = gpus.gpus()
     if not found:
         return [Finding("GPUs", False, "none that jobs can use", "install NVIDIA's driver, or AMD's with ROCm")]
@@ -50,7 +53,12 @@ def examine_gpus(cache: Path, say: Callable[[str], None]) -> list[Finding]:
     if found[0].name.startswith("renderD"):
         findings.append(Finding("training", True, "not tested: on AMD's GPUs, it needs an oci: image with ROCm"))
         return [*findings, try_inference(Target(PROVIDERS["migraphx"], gpu=True), cache, say)]
-    findings += [try_training((gpu,), cache, say) for gpu in found]
+    old = cuda.old_devices(cards)
+    for gpu in found:
+        if gpu in old:
+            findings.append(Finding(f"training on {gpu}", True, f"not tested: {cuda.problem(cards)}"))
+        else:
+            findings.append(try_training((gpu,), cache, say))
     return [*findings, try_inference(Target(PROVIDERS["cuda"], gpu=True), cache, say)]
 
 

@@ -40,7 +40,7 @@ class Finding:
 
 def examine(layout: Layout) -> list[Finding]:
     """Check the machine, and the stack if it is running. Raises nothing: a check that fails is a finding."""
-    checks: list[Callable[[Layout], Iterator[Finding]]] = [_machine, _programs, _sandbox, _space]
+    checks: list[Callable[[Layout], Iterator[Finding]]] = [_machine, _programs, _sandbox, _gpus, _space]
     running = holder(layout) is not None
     checks += [_processes, _functions, _store, _chain, _clock] if running else [_not_running]
     checks += [_database, _witnesses]
@@ -86,6 +86,15 @@ def _machine(layout: Layout) -> Iterator[Finding]:
     memory = psutil.virtual_memory().available
     mend = "close other programs: store, chain and functions need about 1 GiB"
     yield Finding("memory", memory >= _ENOUGH_MEMORY, f"{memory / 2**30:.1f} GiB available", mend)
+
+
+def _gpus(layout: Layout) -> Iterator[Finding]:
+    """An old GPU is not a problem of the registry: jobs on the CPU and in other images still work."""
+    from polyshare.sandbox import cuda, gpus
+
+    old = [card for card in gpus.cards() if cuda.is_old(card)]
+    if old:
+        yield Finding("GPUs", True, f"{cuda.problem(old)}, so uv: environments can't use it: {cuda.ADVICE}")
 
 
 def _programs(layout: Layout) -> Iterator[Finding]:

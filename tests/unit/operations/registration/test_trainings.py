@@ -8,6 +8,7 @@ import sqlalchemy as sa
 from polyshare.catalogue import search
 from polyshare.catalogue.tables import assets, audit, jobs, parents
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
+from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.job import RunState
 from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.status import status
@@ -212,3 +213,22 @@ def test_models_are_found_by_their_metrics(world: World) -> None:
     ):
         with pytest.raises(Invalid, match=reason):
             found(query)
+
+
+@pytest.mark.parametrize(
+    ("image", "gpus", "wheel", "cuda"),
+    [
+        ("uv:torch", 1, "gpytorch-1.14-py3-none-any.whl", "13"),
+        ("uv:torch", 1, "torch-2.13.0+cu126-cp311-cp311-manylinux_2_28_x86_64.whl", None),
+        ("uv:torch", 0, "gpytorch-1.14-py3-none-any.whl", None),
+        ("uv:sklearn", 1, "gpytorch-1.14-py3-none-any.whl", None),
+    ],
+)
+def test_the_runner_learns_whether_a_job_needs_cuda_13(
+    world: World, image: str, gpus: int, wheel: str, cuda: str | None
+) -> None:
+    packages = world.dataset({wheel: b"1"}).id
+    model = world.model(world.dataset().id, image=image, gpus=gpus, inputs={PACKAGES: packages})
+    world.deliver()
+    (job,) = world.rows(sa.select(jobs.c.id).where(jobs.c.asset == model.id))
+    assert world.runner.queue[job.id, 1].requires.get("cuda") == cuda

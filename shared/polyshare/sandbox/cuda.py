@@ -1,0 +1,54 @@
+"""The GPUs that are too old for the CUDA 13 wheels of `uv:` environments.
+
+On such a GPU, a program fails with "no kernel image is available", after a download of several GB.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from polyshare.errors import NotFound
+from polyshare.sandbox import environment
+from polyshare.sandbox.gpus import Card
+
+# The folders of the environments that run CUDA 13 on a GPU. translator-torch has the wheels too, but uses the CPU.
+ENVIRONMENTS = frozenset({"trainer-torch", "gate-gpu"})
+TRAINING_ADVICE = "train in your own oci: image with CUDA 12.6 wheels, or on the CPU with --gpus 0"
+INFERENCE_ADVICE = "run models on the CPU with --provider cpu, or in your own ONNX Runtime for CUDA 12"
+ADVICE = f"{TRAINING_ADVICE}; {INFERENCE_ADVICE}"
+_TURING = (7, 5)  # the lowest compute capability that CUDA 13 supports
+
+
+def uses_cuda_13(reference: str) -> bool:
+    """Whether an environment needs CUDA 13 on a GPU. False if that is unknown: for an image, or another release."""
+    if not reference.startswith("uv:"):
+        return False
+    try:
+        pinned = environment.resolve(reference)
+    except NotFound:
+        return False
+    name = pinned.removeprefix("uv:").partition("@")[0]
+    return environment.environment_folder(name).name in ENVIRONMENTS
+
+
+def is_old(card: Card) -> bool:
+    return card.capability is not None and card.capability < _TURING
+
+
+def are_all_old(cards: Sequence[Card]) -> bool:
+    """Whether there are GPUs, and CUDA 13 supports none of them."""
+    return bool(cards) and all(map(is_old, cards))
+
+
+def old_devices(cards: Sequence[Card]) -> frozenset[Path]:
+    """The device files with only old GPUs. In WSL, all GPUs share one file."""
+    old = {card.device for card in cards if is_old(card)}
+    usable = {card.device for card in cards if not is_old(card)}
+    return frozenset(device for device in old - usable if device is not None)
+
+
+def problem(cards: Iterable[Card]) -> str:
+    """A sentence that names the old GPUs among these."""
+    models = ", ".join(sorted({card.model for card in cards if is_old(card)}))
+    return f"CUDA 13 needs a Turing GPU or a newer one (compute capability 7.5), and does not support {models}"
