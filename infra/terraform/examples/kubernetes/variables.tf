@@ -150,7 +150,7 @@ variable "wait_seconds" {
 }
 
 variable "broker" {
-  description = "Class of Knative's broker, MTChannelBasedBroker or Kafka, and its ConfigMap (null: the cluster's default). Neither can change later."
+  description = "Class of Knative's broker, MTChannelBasedBroker or Kafka, and its ConfigMap (null: kafka-broker-config for Kafka, otherwise the cluster's default). Neither can change later."
   type        = object({ class = optional(string, "MTChannelBasedBroker"), config = optional(object({ name = string, namespace = string })) })
   default     = {}
   nullable    = false

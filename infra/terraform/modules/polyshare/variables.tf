@@ -235,7 +235,7 @@ variable "chown_volumes" {
 }
 
 variable "broker" {
-  description = "Class of Knative's broker, MTChannelBasedBroker or Kafka, and its ConfigMap (null: the cluster's default). Neither can change later."
+  description = "Class of Knative's broker, MTChannelBasedBroker or Kafka, and its ConfigMap (null: kafka-broker-config for Kafka, otherwise the cluster's default). Neither can change later."
   type        = object({ class = optional(string, "MTChannelBasedBroker"), config = optional(object({ name = string, namespace = string })) })
   default     = {}
   nullable    = false
