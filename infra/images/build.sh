@@ -80,6 +80,7 @@ add_layer() {  # add_layer PATTERN…: moves these paths from app/ into a new la
   done
   [ -d "$context/layer" ] || return 0
   BASE=$(build layer "$context/layer")
+  layers="$BASE ${layers:-}"
   rm -rf "$context/layer"
 }
 
@@ -98,7 +99,9 @@ else
   build "$target" "$context" -t "$tag" >/dev/null
   $engine push -q ${PUSH_ARGS:-} --digestfile "$context/digest" "$tag" "${to:-oci:$context/oci}"
   digest=$(cat "$context/digest")
-  [ -z "$name" ] || $engine rmi "$tag" >/dev/null
+  if [ -n "$name" ]; then  # free the disk; a layer stays if another image has it
+    for built in "$tag" ${layers:-}; do $engine rmi "$built" &>/dev/null || true; done
+  fi
 fi
 rm -rf "$context/app"  # several GB for PyTorch; the image has them now
 echo "${name:+${name%:*}@}$digest"
