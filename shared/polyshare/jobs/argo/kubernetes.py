@@ -30,11 +30,11 @@ _TIMEOUT = 10.0, 30.0  # seconds to connect, and between two reads
 _PAGE = 500
 
 
-def kind(group_version: str, plural: str) -> Resource:
-    """A kind of namespaced object, such as `kind("batch/v1", "jobs")`."""
+def kind(group_version: str, plural: str, *, namespaced: bool = True) -> Resource:
+    """A kind of object, such as `kind("batch/v1", "jobs")`."""
     group, _, version = group_version.rpartition("/")
     prefix = "apis" if group else "api"
-    return Resource(prefix=prefix, group=group, api_version=version, kind=plural, name=plural, namespaced=True)
+    return Resource(prefix=prefix, group=group, api_version=version, kind=plural, name=plural, namespaced=namespaced)
 
 
 WORKFLOWS = kind("argoproj.io/v1alpha1", "workflows")
@@ -108,6 +108,11 @@ class KubernetesApi:
         with suppress(_Missing):
             return dict(self._call(self.dynamic.request, "get", path))
         return None
+
+    def served(self, group_version: str) -> set[str]:
+        """The plural names of the kinds in an API group, such as `argoproj.io/v1alpha1`; none if it is missing."""
+        group = self.read(f"/apis/{group_version}") or {}
+        return {resource["name"] for resource in group.get("resources", ())}
 
     def list(self, kind: Resource, labels: str = "", fields: str = "", *, metadata: bool = False) -> list[Object]:
         """All objects that match the selectors; only the metadata of each if `metadata` is set."""
