@@ -30,12 +30,16 @@ _MAX_SKEW = 5.0  # seconds
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """The result of one check. `mend` says how to fix a problem."""
+    """The result of one check. `mend` says how to fix a problem.
+
+    A `warning` is no problem, but no success either: the cluster has a limit, or a test was skipped on purpose.
+    """
 
     what: str
     well: bool
     found: str
     mend: str = ""
+    warning: bool = False
 
 
 def examine(layout: Layout) -> list[Finding]:
