@@ -1,0 +1,74 @@
+"""Checks of Knative and Argo Workflows: their kinds, versions and controllers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
+from polyshare.stack.doctor.cluster_access import Seen
+from polyshare.stack.doctor.machine import Finding
+
+DEPLOYMENTS = kind("apps/v1", "deployments")
+_KINDS = (  # group, version, kinds, the product that installs them
+    ("serving.knative.dev", "v1", {"services", "revisions"}, "Knative Serving"),
+    ("eventing.knative.dev", "v1", {"brokers", "triggers"}, "Knative Eventing"),
+    ("sources.knative.dev", "v1", {"pingsources"}, "Knative Eventing"),
+    ("argoproj.io", "v1alpha1", {"workflows", "workflowtemplates"}, "Argo Workflows"),
+)
+_OLDEST = {"Knative Serving": (1, 16), "Knative Eventing": (1, 16), "Argo Workflows": (3, 6)}
+_CONTROLLERS = (  # namespace (empty: any), deployments, their product
+    ("knative-serving", {"controller", "webhook", "activator", "autoscaler"}, "Knative Serving"),
+    ("knative-eventing", {"eventing-controller", "eventing-webhook"}, "Knative Eventing"),
+    ("", {"workflow-controller"}, "Argo Workflows"),
+)
+PRODUCTS = frozenset(_OLDEST)
+
+
+def installed_products(cluster: KubernetesApi) -> set[str]:
+    """The products of which the cluster serves at least one kind that polyshare uses."""
+    return {part for group, version, needed, part in _KINDS if needed & cluster.served(f"{group}/{version}")}
+
+
+def kinds(seen: Seen) -> Iterator[Finding]:
+    for group, version, needed, part in _KINDS:
+        served = seen.cluster.served(f"{group}/{version}")
+        missing = ", ".join(f"{name}.{group}/{version}" for name in sorted(needed - served))
+        oldest = ".".join(map(str, _OLDEST[part]))
+        mend = f"install {part} {oldest} or newer (its custom resource definitions first)"
+        found = f"{missing} is missing" if missing else f"serves {version}"
+        yield Finding(f"{part} ({group})", not missing, found, mend)
+
+
+def controllers(seen: Seen) -> Iterator[Finding]:
+    for namespace, names, part in _CONTROLLERS:
+        deployments = {d["metadata"]["name"]: d for d in seen.cluster.at(namespace).list(DEPLOYMENTS)}
+        for name in sorted(names):
+            if name not in deployments:
+                yield Finding(f"{part}: {name}", False, "there is no such deployment", f"install {part}")
+                continue
+            deployment = deployments[name]
+            at = deployment["metadata"]["namespace"]
+            wanted, available = deployment["spec"].get("replicas", 1), deployment["status"].get("availableReplicas", 0)
+            mend = f"kubectl -n {at} describe deployment {name}; kubectl -n {at} logs deployment/{name}"
+            if not wanted:
+                mend = f"kubectl -n {at} scale deployment {name} --replicas=1"
+            version = _version(deployment)
+            old = version is not None and version < _OLDEST[part]
+            found = f"{available} of {wanted} replicas available"
+            if version is not None:
+                found = f"{part} {version[0]}.{version[1]}, {found}"
+            if old:
+                mend = f"upgrade {part} to {'.'.join(map(str, _OLDEST[part]))} or newer"
+            yield Finding(f"{part}: {name}", available > 0 and not old, found, mend)
+
+
+def _version(deployment: Object) -> tuple[int, int] | None:
+    """The version in the deployment's label or image tag; None if neither has one."""
+    labels = deployment["metadata"].get("labels") or {}
+    image = deployment["spec"]["template"]["spec"]["containers"][0]["image"]
+    for text in (labels.get("app.kubernetes.io/version", ""), image.partition("@")[0].rpartition(":")[2]):
+        found = re.fullmatch(r"v?(\d+)\.(\d+)(\..*)?", text)
+        if found:
+            return int(found[1]), int(found[2])
+    return None

@@ -1,0 +1,1 @@
+"""`polyshare doctor --cluster` before the first apply: tests the requirements, and derives Terraform's variables."""
