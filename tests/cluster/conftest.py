@@ -2,7 +2,7 @@
 
 - KUBECONFIG: the cluster;
 - POLYSHARE_TEST_REGISTRY: host:port of a plain-HTTP registry that its nodes pull from;
-- POLYSHARE_TEST_BASE: an image in that registry with Python 3.11, by default python3:base;
+- POLYSHARE_TEST_BASE: an image in that registry with Python 3.11 and busybox, by default python3:base;
 - POLYSHARE_TEST_ADDRESS: this machine's address as pods see it, by default that of the first node.
 """
 
@@ -36,10 +36,16 @@ def _missing() -> str | None:
 
 
 @pytest.fixture(scope="session")
-def cluster() -> Iterator[Cluster]:
+def base_image() -> str:
+    """The full name of the base image. Skips the test if there is no cluster."""
     missing = _missing()
     if missing is not None:
         pytest.skip(missing)
+    return f"{os.environ['POLYSHARE_TEST_REGISTRY']}/{os.environ.get('POLYSHARE_TEST_BASE', 'python3:base')}"
+
+
+@pytest.fixture(scope="session")
+def cluster(base_image: str) -> Iterator[Cluster]:
     namespace = f"polyshare-test-{secrets.token_hex(3)}"
     kubectl("create", "namespace", namespace)
     try:

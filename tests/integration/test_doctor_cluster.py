@@ -12,7 +12,7 @@ import pytest
 from polyshare.cli import main
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.stack.doctor.cluster import examine_cluster
+from polyshare.stack.doctor.diagnosis import examine_cluster
 from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 from tests.support import cluster_api
@@ -32,10 +32,14 @@ def examine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Examine:
         change(answers)
         with cluster_api.api_server(answers, tmp_path) as kubeconfig:
             monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
-            findings = examine_cluster(lambda: KubernetesApi.of_kubeconfig(NAMESPACE))
+            findings = findings_of(lambda: KubernetesApi.of_kubeconfig(NAMESPACE))
         return {finding.what: finding for finding in findings if not finding.what.startswith((*STATE, "bucket"))}
 
     return examined
+
+
+def findings_of(connect: Callable[[], KubernetesApi]) -> list[Finding]:
+    return examine_cluster(connect, probe_image="busybox", end_to_end=False, say=print).findings
 
 
 def wrong(found: dict[str, Finding]) -> dict[str, Finding]:
@@ -169,7 +173,7 @@ def test_without_a_connection_there_is_one_finding() -> None:
     def connect() -> KubernetesApi:
         raise Unavailable("it is away")
 
-    assert [finding.found for finding in examine_cluster(connect)] == ["it is away"]
+    assert [finding.found for finding in findings_of(connect)] == ["it is away"]
 
 
 def test_each_cause_of_an_unready_function_is_named_with_what_to_do(examine: Examine) -> None:
@@ -212,3 +216,32 @@ def test_a_container_that_keeps_failing_is_named_with_its_exit_code(examine: Exa
 
     found = wrong(examine(change, "broken"))["function prove"]
     assert "function is in CrashLoopBackOff, exit code 78: FUNCTION_TARGET is wrong" in found.found
+
+
+def test_a_new_endpoint_of_the_api_server_needs_another_apply(examine: Examine) -> None:
+    def change(answers: dict[str, Any]) -> None:
+        endpoints = named(answers, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", "kubernetes")
+        endpoints["endpoints"].append({"addresses": ["192.0.2.7"]})
+
+    def with_cilium(answers: dict[str, Any]) -> None:
+        change(answers)
+        answers[f"/apis/cilium.io/v2/namespaces/{NAMESPACE}/ciliumnetworkpolicies/api-server"] = {"spec": {}}
+
+    found = wrong(examine(change))["NetworkPolicy steps"]
+    assert found.found.startswith("blocks the API server at 192.0.2.7:6443,")
+    assert "apply again" in found.mend
+    assert wrong(examine(with_cilium)) == {}
+
+
+def test_a_revision_that_missed_its_deadline_needs_another_apply(examine: Examine) -> None:
+    def change(answers: dict[str, Any]) -> None:
+        service = named(answers, f"{SERVING}/services", "govern")
+        revision = named(answers, f"{SERVING}/revisions", service["status"]["latestCreatedRevisionName"])
+        failed = {"type": "Ready", "status": "False", "message": "Initial scale was never achieved"}
+        service["status"]["conditions"] = [failed | {"reason": "RevisionFailed"}]
+        revision["status"]["conditions"] = [failed | {"reason": "ProgressDeadlineExceeded"}]
+        service["spec"]["template"]["spec"]["volumes"] = []  # the recording has no Secrets
+
+    found = wrong(examine(change))["function govern"]
+    assert "ProgressDeadlineExceeded" in found.found
+    assert "apply again" in found.mend

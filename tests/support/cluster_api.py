@@ -24,7 +24,9 @@ _NOISE = {  # fields that differ each time, or that no check reads
     *("annotations", "securityContext", "tolerations", "resources", "livenessProbe", "readinessProbe", "matchLabels"),
     *("observedGeneration", "lastTransitionTime", "lastUpdateTime", "lastProbeTime", "podIP", "podIPs", "hostIPs"),
     *("affinity", "args", "verbs", "shortNames", "categories", "storageVersionHash", "templates", "traffic", "url"),
+    *("images", "nodeInfo"),
 }
+_API_ENDPOINTS = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 _UNREAD = ("volumes", "env", "volumeMounts", "ports", "containers", "initContainers")  # except those of functions
 
 
@@ -38,6 +40,9 @@ def paths(namespace: str) -> list[str]:
         *(f"/apis/apps/v1/namespaces/{of}/deployments" for of in ("knative-serving", "knative-eventing")),
         "/apis/apps/v1/deployments",
         f"/api/v1/namespaces/{namespace}/pods",
+        "/api/v1/nodes",
+        _API_ENDPOINTS,
+        f"/apis/networking.k8s.io/v1/namespaces/{namespace}/networkpolicies/steps",
         *(
             f"/apis/{group}/namespaces/{namespace}/{k}"
             for group, kinds in zip(groups, listed, strict=True)
@@ -100,7 +105,8 @@ def _recorded(namespace: str) -> dict[str, Any]:
         if done.returncode == 0:
             function = path.endswith("/serving.knative.dev/v1/namespaces/" + namespace + "/services")
             answer = json.loads(done.stdout)
-            found[path] = _short(answer, () if function else _UNREAD) if "items" in answer else answer
+            unread = () if function or path == _API_ENDPOINTS else _UNREAD
+            found[path] = _short(answer, unread) if "items" in answer else answer
     argo = found["/apis/apps/v1/deployments"]
     argo["items"] = [item for item in argo["items"] if item["metadata"]["namespace"] == "argo"]
     return found

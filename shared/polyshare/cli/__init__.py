@@ -28,7 +28,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "down": ("cli.stack:down", "stop it"),
         "login": ("cli.access:login", "log in to a registry, here or elsewhere"),
         "token": ("cli.access:token", "print your token; create, list and revoke tokens for machines"),
-        "doctor": ("cli.stack:doctor", "find problems of this machine and its registry"),
+        "doctor": ("cli.doctor:doctor", "find problems of this machine and its registry"),
     },
     "Register": {
         "dataset": ("cli.register:dataset", "register a dataset"),

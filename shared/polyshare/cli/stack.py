@@ -1,11 +1,9 @@
-"""Commands of the embedded stack: up, down, doctor, rebuild, service."""
+"""Commands of the embedded stack: up, down, rebuild, service."""
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable
-from dataclasses import asdict
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -13,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from polyshare.cli.output import Bars, echo, echo_json, style
-from polyshare.errors import Invalid, Unavailable
+from polyshare.errors import Unavailable
 
 if TYPE_CHECKING:
     from polyshare.stack.embedded.caddy import Address
@@ -93,45 +91,6 @@ def down(data: str | None, as_json: bool) -> None:
         echo_json({"ended": ended, "data": str(layout.data)})
     else:
         echo(f"stopped {layout.data}" if ended else f"no registry is running in {layout.data}")
-
-
-@click.command()
-@_data
-@click.option("--cluster", is_flag=True, help="Check the platform on the cluster of KUBECONFIG instead.")
-@click.option("--namespace", metavar="NAME", help="Its namespace.  [default: polyshare]")
-@click.option("--gpu", is_flag=True, help="Train and run a tiny model on the GPUs instead (installs several GB).")
-@_json
-def doctor(data: str | None, cluster: bool, namespace: str | None, gpu: bool, as_json: bool) -> None:
-    """Find problems of this machine and its registry, and say how to fix them. Exit code 1 if there are any."""
-    from polyshare.stack.doctor.machine import examine
-    from polyshare.stack.layout import Layout
-
-    if cluster and gpu:
-        raise Invalid("--gpu checks this machine, so it does not go with --cluster")
-    if cluster:
-        from polyshare.jobs.argo.kubernetes import KubernetesApi
-        from polyshare.stack.doctor.cluster import examine_cluster
-
-        findings = examine_cluster(lambda: KubernetesApi.of_kubeconfig(namespace or "polyshare"))
-    elif namespace is not None:
-        raise Invalid("--namespace goes with --cluster")
-    elif gpu:
-        from polyshare.stack.doctor.gpu import examine_gpus
-
-        findings = examine_gpus(Layout.find(data).environments, _ignore if as_json else _log)
-    else:
-        findings = examine(Layout.find(data))
-    well = all(finding.well for finding in findings)
-    if as_json:
-        echo_json({"well": well, "findings": [asdict(finding) for finding in findings]}, indent=2)
-    else:
-        for finding in findings:
-            mark = style("ok  ", fg="green") if finding.well else style("BAD ", fg="red", bold=True)
-            echo(f"{mark} {finding.what}: {finding.found}")
-            if not finding.well and finding.mend:
-                echo(f"       → {finding.mend}")
-        echo("no problems found" if well else "problems found: see the lines marked BAD")
-    sys.exit(0 if well else 1)
 
 
 @click.command()

@@ -1,4 +1,4 @@
-"""`polyshare doctor --cluster`: finds parts of a cluster deployment that are not ready, and how to fix them.
+"""`polyshare doctor --cluster` after the first apply: finds the parts that are not ready, and how to fix them.
 
 It changes nothing and runs on the operator's machine. Servers inside the cluster (database, store, ledger) are reached
 through forwarded ports, with the functions' own settings and Secrets.
@@ -6,36 +6,26 @@ through forwarded ports, with the functions' own settings and Secrets.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Mapping
 
 from polyshare import events
-from polyshare.errors import NotFound, PolyshareError
 from polyshare.jobs.argo.kubernetes import PODS, SECRETS, KubernetesApi, Object, kind
+from polyshare.stack.doctor.api_server import check_steps_policy
+from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_access import Seen, deployed_functions, environ
+from polyshare.stack.doctor.cluster_controllers import controllers, kinds
+from polyshare.stack.doctor.cluster_gpus import NODES, describe_gpus
 from polyshare.stack.doctor.cluster_state import buckets, database, ledger
 from polyshare.stack.doctor.forward import readiness
 from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 
-_DEPLOYMENTS = kind("apps/v1", "deployments")
+Check = Callable[[Seen], Iterator[Finding]]
 _REVISIONS = kind("serving.knative.dev/v1", "revisions")
 _BROKERS = kind("eventing.knative.dev/v1", "brokers")
 _TRIGGERS = kind("eventing.knative.dev/v1", "triggers")
 _TIMERS = kind("sources.knative.dev/v1", "pingsources")
 _WORKFLOW_TEMPLATES = kind("argoproj.io/v1alpha1", "workflowtemplates")
-_KINDS = (  # group, version, kinds, the product that installs them
-    ("serving.knative.dev", "v1", {"services", "revisions"}, "Knative Serving"),
-    ("eventing.knative.dev", "v1", {"brokers", "triggers"}, "Knative Eventing"),
-    ("sources.knative.dev", "v1", {"pingsources"}, "Knative Eventing"),
-    ("argoproj.io", "v1alpha1", {"workflows", "workflowtemplates"}, "Argo Workflows"),
-)
-_OLDEST = {"Knative Serving": (1, 16), "Knative Eventing": (1, 16), "Argo Workflows": (3, 6)}
-_CONTROLLERS = (  # namespace (empty: any), deployments, their product
-    ("knative-serving", {"controller", "webhook", "activator", "autoscaler"}, "Knative Serving"),
-    ("knative-eventing", {"eventing-controller", "eventing-webhook"}, "Knative Eventing"),
-    ("", {"workflow-controller"}, "Argo Workflows"),
-)
 _TEMPLATES = ("polyshare-ingest", "polyshare-train", "polyshare-translate")
 _WAITING = {  # why a container does not start → what to do
     "ImagePullBackOff": "push the image, or give the service account a pull secret",
@@ -44,73 +34,23 @@ _WAITING = {  # why a container does not start → what to do
     "CreateContainerConfigError": "create the Secret or ConfigMap that it mounts",
     "CrashLoopBackOff": "read its log",
 }
-_FAILURES = (PolyshareError, OSError, ValueError, KeyError)
 
 
-def examine_cluster(connect: Callable[[], KubernetesApi]) -> list[Finding]:
+def examine_deployment(cluster: KubernetesApi) -> list[Finding]:
     """All checks, foundations first. Raises nothing: a check that fails is a finding."""
-    try:
-        cluster = connect()
-        version = (cluster.read("/version/") or {}).get("gitVersion")
-        findings = [Finding("cluster", True, f"{cluster.server}, Kubernetes {version}")]
-    except PolyshareError as error:
-        mend = "set KUBECONFIG to a kubeconfig for the cluster, with an account that can read its objects"
-        return [Finding("cluster", False, error.message, mend)]
     seen = Seen(cluster)
-    checks: list[Callable[[Seen], Iterator[Finding]]] = [_kinds, _controllers, _functions, _broker, _triggers, _timer]
-    for check in [*checks, _templates, _pods, database, buckets, ledger]:
-        name = check.__name__.strip("_")
-        try:
-            findings += check(seen)
-        except NotFound as error:
-            findings.append(Finding(name, False, error.message, "create it, or correct the setting that names it"))
-        except _FAILURES as error:
-            findings.append(Finding(name, False, str(error), "fix the cause, then run this command again"))
+    foundations: list[Check] = [kinds, controllers, _functions, _broker, _triggers, _timer, _templates]
+    findings: list[Finding] = []
+    for check in [*foundations, _api_server, _gpus, _pods, database, buckets, ledger]:
+        findings += attempt(check.__name__.strip("_").replace("_", " "), check(seen))
     return findings
 
 
-def _kinds(seen: Seen) -> Iterator[Finding]:
-    for group, version, kinds, part in _KINDS:
-        served = {item["name"] for item in (seen.cluster.read(f"/apis/{group}/{version}") or {}).get("resources", ())}
-        missing = ", ".join(f"{name}.{group}/{version}" for name in sorted(kinds - served))
-        oldest = ".".join(map(str, _OLDEST[part]))
-        mend = f"install {part} {oldest} or newer (its custom resource definitions first)"
-        found = f"{missing} is missing" if missing else f"serves {version}"
-        yield Finding(f"{part} ({group})", not missing, found, mend)
-
-
-def _controllers(seen: Seen) -> Iterator[Finding]:
-    for namespace, names, part in _CONTROLLERS:
-        deployments = {d["metadata"]["name"]: d for d in seen.cluster.at(namespace).list(_DEPLOYMENTS)}
-        for name in sorted(names):
-            if name not in deployments:
-                yield Finding(f"{part}: {name}", False, "there is no such deployment", f"install {part}")
-                continue
-            deployment = deployments[name]
-            at = deployment["metadata"]["namespace"]
-            wanted, available = deployment["spec"].get("replicas", 1), deployment["status"].get("availableReplicas", 0)
-            mend = f"kubectl -n {at} describe deployment {name}; kubectl -n {at} logs deployment/{name}"
-            if not wanted:
-                mend = f"kubectl -n {at} scale deployment {name} --replicas=1"
-            version = _version(deployment)
-            old = version is not None and version < _OLDEST[part]
-            found = f"{available} of {wanted} replicas available"
-            if version is not None:
-                found = f"{part} {version[0]}.{version[1]}, {found}"
-            if old:
-                mend = f"upgrade {part} to {'.'.join(map(str, _OLDEST[part]))} or newer"
-            yield Finding(f"{part}: {name}", available > 0 and not old, found, mend)
-
-
-def _version(deployment: Object) -> tuple[int, int] | None:
-    """The version in the deployment's label or image tag; None if neither has one."""
-    labels = deployment["metadata"].get("labels") or {}
-    image = deployment["spec"]["template"]["spec"]["containers"][0]["image"]
-    for text in (labels.get("app.kubernetes.io/version", ""), image.partition("@")[0].rpartition(":")[2]):
-        found = re.fullmatch(r"v?(\d+)\.(\d+)(\..*)?", text)
-        if found:
-            return int(found[1]), int(found[2])
-    return None
+def is_deployed(cluster: KubernetesApi) -> bool:
+    """Whether the namespace has a function or a pod of polyshare."""
+    if "services" in cluster.served("serving.knative.dev/v1") and deployed_functions(cluster):
+        return True
+    return bool(cluster.list(PODS, "app.kubernetes.io/part-of=polyshare", metadata=True))
 
 
 def _functions(seen: Seen) -> Iterator[Finding]:
@@ -146,6 +86,8 @@ def _function(seen: Seen, function: str, service: Object, revisions: Mapping[str
         why = f"revision {newest}: {_unready(revisions[newest])}"
         if "image" in why.lower() and "fetch" in why.lower():
             mend = "push the image to a registry that nodes and Knative's controller reach, and name it by digest"
+        elif _missed_deadline(revisions[newest]):
+            mend = "run terraform apply again: it replaces a revision that did not start in time"
     if unready or waits or stuck:
         serving = f"; {ready} still serves" if ready and ready != newest else ""
         return Finding(f"function {function}", False, f"service {name}: {why or unready}{serving}", mend)
@@ -188,11 +130,23 @@ def _timer(seen: Seen) -> Iterator[Finding]:
 
 
 def _templates(seen: Seen) -> Iterator[Finding]:
-    namespace = environ(seen.services.get("run_job", {})).get("POLYSHARE_RUNNER_NAMESPACE") or seen.cluster.namespace
+    namespace = _jobs_namespace(seen)
     names = {template["metadata"]["name"] for template in seen.cluster.at(namespace).list(_WORKFLOW_TEMPLATES)}
     for name in _TEMPLATES:
         mend = f"kubectl -n {namespace} apply -f infra/workflows/{name.removeprefix('polyshare-')}.yaml"
         yield Finding(f"workflow template {name}", name in names, "exists" if name in names else "does not exist", mend)
+
+
+def _api_server(seen: Seen) -> Iterator[Finding]:
+    yield check_steps_policy(seen.cluster.at(_jobs_namespace(seen)))
+
+
+def _gpus(seen: Seen) -> Iterator[Finding]:
+    yield from describe_gpus(seen.cluster.list(NODES))
+
+
+def _jobs_namespace(seen: Seen) -> str:
+    return environ(seen.services.get("run_job", {})).get("POLYSHARE_RUNNER_NAMESPACE") or seen.cluster.namespace
 
 
 def _pods(seen: Seen) -> Iterator[Finding]:
@@ -228,6 +182,11 @@ def _unready(resource: Object) -> str:
     untrue = [c for c in (ready, *conditions.values()) if c["status"] != "True"]
     cause = next((c for c in untrue if c.get("message")), ready)
     return f"{cause.get('reason') or 'not ready'}: {cause.get('message') or 'it is being created'}"
+
+
+def _missed_deadline(revision: Object) -> bool:
+    conditions = revision.get("status", {}).get("conditions") or ()
+    return any(condition.get("reason") == "ProgressDeadlineExceeded" for condition in conditions)
 
 
 def _waits_for(seen: Seen, pod: Object) -> str | None:

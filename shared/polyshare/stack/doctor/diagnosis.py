@@ -1,0 +1,68 @@
+"""`polyshare doctor --cluster`: chooses the checks for a cluster, before or after the first apply."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+
+from polyshare.client import Client
+from polyshare.errors import PolyshareError
+from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.stack.doctor.attempt import attempt
+from polyshare.stack.doctor.cluster import examine_deployment, is_deployed
+from polyshare.stack.doctor.cluster_gpus import NODES, gpu_types
+from polyshare.stack.doctor.end_to_end import run_jobs
+from polyshare.stack.doctor.machine import Finding
+from polyshare.stack.doctor.preflight.checks import examine_requirements
+from polyshare.stack.doctor.preflight.variables import Variables
+
+_OLDEST_KUBERNETES = (1, 32)
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnosis:
+    """`variables` are those for Terraform; there are none after the first apply."""
+
+    findings: list[Finding]
+    variables: Variables = field(default_factory=dict)
+
+
+def examine_cluster(
+    connect: Callable[[], KubernetesApi], *, probe_image: str, end_to_end: bool, say: Callable[[str], None]
+) -> Diagnosis:
+    """`say` shows progress. Raises nothing: a check that fails is a finding."""
+    try:
+        cluster = connect()
+        version = (cluster.read("/version/") or {}).get("gitVersion", "")
+        deployed = is_deployed(cluster)
+    except PolyshareError as error:
+        mend = "set KUBECONFIG to a kubeconfig for the cluster, with an account that can read its objects"
+        return Diagnosis([Finding("cluster", False, error.message, mend)])
+    findings = [check_version(cluster.server, version)]
+    if deployed:
+        findings += examine_deployment(cluster)
+        if end_to_end:
+            findings += attempt("end to end", _end_to_end(cluster, say))
+        return Diagnosis(findings)
+    absent = f"nothing is deployed in namespace {cluster.namespace}"
+    if end_to_end:
+        mend = "apply the Terraform module first, or give --namespace"
+        return Diagnosis([*findings, Finding("end to end", False, f"not tested: {absent}", mend)])
+    mend = "apply the Terraform module when the checks below pass; if it is deployed elsewhere, give --namespace"
+    findings.append(Finding("polyshare", True, absent, mend, warning=True))
+    requirements, variables = examine_requirements(cluster, probe_image, say)
+    return Diagnosis(findings + requirements, variables)
+
+
+def check_version(server: str, version: str) -> Finding:
+    """`version` is the API server's, such as `v1.33.5-eks-113cf36`."""
+    numbers = tuple(int(number) for number in re.findall(r"\d+", version)[:2])
+    mend = "upgrade Kubernetes to {}.{} or newer".format(*_OLDEST_KUBERNETES)
+    return Finding("cluster", numbers >= _OLDEST_KUBERNETES, f"{server}, Kubernetes {version}", mend)
+
+
+def _end_to_end(cluster: KubernetesApi, say: Callable[[str], None]) -> Iterator[Finding]:
+    has_gpus = any(not one.is_too_old for one in gpu_types(cluster.list(NODES)))
+    with Client() as client:
+        yield from run_jobs(client, say, gpu=has_gpus)
