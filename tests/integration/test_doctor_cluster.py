@@ -70,6 +70,13 @@ def test_a_healthy_platform_has_no_problems(examine: Examine) -> None:
     } <= found.keys()
 
 
+def test_an_account_with_the_rights_of_the_last_release_finds_no_problem(examine: Examine) -> None:
+    refused = ("/api/v1/nodes", f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies/steps")
+    found = examine(lambda answers: answers.update(dict.fromkeys(refused, 403)))
+    assert wrong(found) == {}
+    assert [what for what in found if found[what].found.startswith("not checked")] == ["NetworkPolicy steps", "GPUs"]
+
+
 def test_kubeconfig_problems_are_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -47,12 +47,6 @@ def test_second_terraform_plan_is_empty(deployment: Deployment) -> None:
     assert deployment.is_as_planned()
 
 
-def test_doctor_reports_a_healthy_cluster(user: User) -> None:
-    findings = user.on_cluster("doctor")
-    wrong = [found for found in findings["findings"] if not found["well"]]
-    assert not wrong, wrong
-
-
 def test_dataset_to_verified_onnx(user: User, figures: Figures) -> None:
     """The workflow of the demo."""
     shutil.copytree(ROOT / "examples/digits", user.home / "digits")

@@ -58,15 +58,19 @@ def read(name: str) -> dict[str, Any]:
 
 @contextmanager
 def api_server(answers: dict[str, Any], folder: Path, *, refuse: int = 0) -> Iterator[Path]:
-    """Serve the answers, and 404 for other paths; a text is served as a pod's 503. Yields the path of a kubeconfig."""
+    """Serve the answers, and 404 for other paths. Yields the path of a kubeconfig.
+
+    A text is served as a pod's 503, and a number as the status of a refusal.
+    """
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             path = unquote(self.path.partition("?")[0])
-            if refuse or self.headers.get("authorization") != "Bearer mine":
-                message = f'forbidden: User "reader" cannot get path "{path}"'
-                return self._answer(refuse or 401, {"message": message, "kind": "Status"})
             found = answers.get(path, answers.get(path.rstrip("/")))
+            refusal = found if isinstance(found, int) else refuse
+            if refusal or self.headers.get("authorization") != "Bearer mine":
+                message = f'forbidden: User "reader" cannot get path "{path}"'
+                return self._answer(refusal or 401, {"message": message, "kind": "Status"})
             if found is None:
                 return self._answer(404, {"message": f"{path} not found", "kind": "Status"})
             return self._answer(503 if isinstance(found, str) else 200, found)

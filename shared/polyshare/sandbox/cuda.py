@@ -17,7 +17,7 @@ ENVIRONMENTS = frozenset({"trainer-torch", "gate-gpu"})
 TRAINING_ADVICE = "train in your own oci: image with CUDA 12.6 wheels, or on the CPU with --gpus 0"
 INFERENCE_ADVICE = "run models on the CPU with --provider cpu, or in your own ONNX Runtime for CUDA 12"
 ADVICE = f"{TRAINING_ADVICE}; {INFERENCE_ADVICE}"
-_TURING = (7, 5)  # the lowest compute capability that CUDA 13 supports
+TURING = (7, 5)  # the lowest compute capability that CUDA 13 supports
 
 
 def uses_cuda_13(reference: str) -> bool:
@@ -33,7 +33,7 @@ def uses_cuda_13(reference: str) -> bool:
 
 
 def is_old(card: Card) -> bool:
-    return card.capability is not None and card.capability < _TURING
+    return card.capability is not None and card.capability < TURING
 
 
 def are_all_old(cards: Sequence[Card]) -> bool:

@@ -45,6 +45,10 @@ SECRETS = kind("v1", "secrets")
 EVENTS = kind("v1", "events")
 
 
+class AccountRefused(Unavailable):
+    """The API server does not accept the account, or the account lacks a right."""
+
+
 class _Missing(Unavailable):
     """The API server answered 404."""
 
@@ -197,7 +201,8 @@ class KubernetesApi:
         if error.status in (400, 422):
             return Invalid(message)
         if error.status == 401 or " cannot " in message:  # a quota is answered 403 too
-            message += ". The account is refused: check the kubeconfig, or the service account's token and roles"
+            advice = "The account is refused: check the kubeconfig, or the service account's token and roles"
+            return AccountRefused(f"{message}. {advice}")
         return Unavailable(message)
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from polyshare import events
-from polyshare.jobs.argo.kubernetes import PODS, SECRETS, KubernetesApi, Object, kind
+from polyshare.jobs.argo.kubernetes import PODS, SECRETS, AccountRefused, KubernetesApi, Object, kind
 from polyshare.stack.doctor.api_server import check_steps_policy
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_access import Seen, deployed_functions, environ
@@ -138,11 +138,22 @@ def _templates(seen: Seen) -> Iterator[Finding]:
 
 
 def _api_server(seen: Seen) -> Iterator[Finding]:
-    yield check_steps_policy(seen.cluster.at(_jobs_namespace(seen)))
+    try:
+        yield check_steps_policy(seen.cluster.at(_jobs_namespace(seen)))
+    except AccountRefused as error:
+        yield _skipped("NetworkPolicy steps", error)
 
 
 def _gpus(seen: Seen) -> Iterator[Finding]:
-    yield from describe_gpus(seen.cluster.list(NODES))
+    try:
+        yield from describe_gpus(seen.cluster.list(NODES))
+    except AccountRefused as error:
+        yield _skipped("GPUs", error)
+
+
+def _skipped(what: str, error: AccountRefused) -> Finding:
+    """For a check whose rights are optional, so that an account made for an earlier release still passes."""
+    return Finding(what, True, f"not checked: {error.message}", "give the account this right", warning=True)
 
 
 def _jobs_namespace(seen: Seen) -> str:

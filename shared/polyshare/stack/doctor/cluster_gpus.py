@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from polyshare.jobs.argo.kubernetes import Object, kind
+from polyshare.sandbox.cuda import TURING
 from polyshare.stack.doctor.machine import Finding
 
 NODES = kind("v1", "nodes", namespaced=False)
@@ -17,7 +18,6 @@ _MODEL_LABELS = (
     "eks.amazonaws.com/instance-gpu-name",
     "karpenter.k8s.aws/instance-gpu-name",
 )
-_TURING = (7, 5)  # the oldest compute capability for which the CUDA 13 wheels have kernels
 _CAPABILITIES = {  # of the models that clouds offer, for nodes without GPU feature discovery
     (3, 7): {"k80"},
     (5, 2): {"m60"},
@@ -47,7 +47,7 @@ class GpuType:
 
     @property
     def is_too_old(self) -> bool:
-        return self.capability is not None and self.capability < _TURING
+        return self.capability is not None and self.capability < TURING
 
 
 def gpu_types(nodes: list[Object]) -> list[GpuType]:
