@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # publish.sh PREFIX [ENVIRONMENT…] — builds and pushes all images that a cluster needs, and prints them as variables for
 # Terraform. The environments are those of jobs: uv:sklearn and uv:torch, unless others are named. Their translators come
-# along, and so does the translator of ONNX files.
+# along, and so does the translator of ONNX files. An environment that the registry has already is left as it is.
 #
 #   publish.sh registry.example.org/polyshare uv:sklearn uv:boosting > images.tfvars.json
 #
@@ -14,19 +14,37 @@ cd "$(dirname "$0")"
 export ENGINE=${ENGINE:-$(basename "$(command -v podman || command -v buildah || command -v docker)")}
 python=../../.venv/bin/python
 
-environments=$($python - "$@" <<'END'
+environments=$($python - "$prefix/env-" "$@" <<'END'
 import sys
+from polyshare.jobs.argo.images import EnvironmentImage
+from polyshare.sandbox.environment import resolve
 from polyshare.translation.translators import GATE, TRANSLATORS
 
-wanted = sys.argv[1:] or ["uv:sklearn", "uv:torch"]
+wanted = sys.argv[2:] or ["uv:sklearn", "uv:torch"]
 translators = [one.environment for one in TRANSLATORS if one.environment.replace("translator-", "") in wanted]
-print(*dict.fromkeys([*wanted, *translators, "uv:translator-onnx", GATE]))
+for name in dict.fromkeys([*wanted, *translators, "uv:translator-onnx", GATE]):
+    print(f"{name}={EnvironmentImage.of(resolve(name), sys.argv[1])}")
 END
 )
+
+is_published() {  # is_published IMAGE: asks the registry, without a pull
+  if [[ $ENGINE == *docker* ]]; then
+    $ENGINE buildx imagetools inspect "$1"
+    return
+  fi
+  local list=polyshare-list-$$ status=0
+  $ENGINE manifest create "$list"
+  $ENGINE manifest add ${PULL_ARGS:-} "$list" "docker://$1" || status=$?
+  $ENGINE manifest rm "$list"
+  return $status
+} &>/dev/null
+
 declare -A made
 tag=$(date -u +%Y%m%d%H%M%S)  # a new one each time: some registries never change a tag
 for image in functions page ledger; do made[$image]=$(./build.sh "$image" "$prefix/$image:$tag"); done
-for image in $environments; do ./build.sh "$image" "$prefix/env-" >&2; done
+for environment in $environments; do  # its tag is the digest of its files, so an upgrade can have the same one
+  is_published "${environment#*=}" || ./build.sh "${environment%%=*}" "$prefix/env-" >&2
+done
 
 copy() {  # copy NAME SOURCE
   [ -n "$2" ] || return 0
