@@ -77,6 +77,18 @@ def test_an_account_with_the_rights_of_the_last_release_finds_no_problem(examine
     assert [what for what in found if found[what].found.startswith("not checked")] == ["NetworkPolicy steps", "GPUs"]
 
 
+@pytest.mark.parametrize("has_key", [True, False])
+def test_a_waiting_deployment_of_contracts_is_a_problem_only_with_the_owners_key(examine: Examine, has_key) -> None:
+    def change(answers):
+        labels = {"app": "ledger-deploy", "app.kubernetes.io/part-of": "polyshare"}
+        pod = {"metadata": {"name": "deploy", "labels": labels}, "status": {"phase": "Pending"}}
+        answers[f"/api/v1/namespaces/{NAMESPACE}/pods"]["items"].append(pod)
+        if has_key:
+            answers[f"/api/v1/namespaces/{NAMESPACE}/secrets/polyshare-ledger-owner"] = {"data": {}}
+
+    assert ("pod deploy" in wrong(examine(change))) is has_key
+
+
 def test_kubeconfig_problems_are_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

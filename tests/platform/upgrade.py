@@ -12,6 +12,8 @@ from tests.support import releases
 from tests.support.cluster.world import kubectl, wait
 from tests.support.paths import ROOT
 
+KEPT = ("address", "record", "metadata", "content", "request", "result", "lineage")
+
 
 @pytest.fixture(scope="session")
 def checkout(tmp_path_factory):
@@ -31,14 +33,16 @@ def test_an_upgrade_keeps_all_assets_and_runs_new_jobs(deployment, user, figures
     figures.add("upgrade until all is ready, s", f"{deployment.apply():.0f}")
 
     assert deployment.is_as_planned()
+    wait(lambda: user.polyshare("list", expect=None).returncode == 0, 120)  # the forwarded port leads to a new pod
     for asset, document in before.items():
         shutil.rmtree(user.home / f"fetched-{asset}")
         after = user.verified(asset)
-        assert (after["files"], after["contract"]) == (document["files"], document["contract"])
-    assert user.json("show", "acme/forest@production")["id"] in before
+        assert {key: after[key] for key in KEPT} == {key: document[key] for key in KEPT}
+    assert user.verified("acme/forest@production")["id"] in before
     trained(user, "--name", "forest", "--param", "seed=2")
-    assert user.json("show", "acme/forest")["version"] == 2
+    assert user.verified("acme/forest")["version"] == 2
     assert user.on_cluster("check")["damage"] == []
+    assert [finding for finding in user.on_cluster("doctor")["findings"] if not finding["well"]] == []
 
 
 def trained(user, *options):

@@ -26,6 +26,7 @@ _BROKERS = kind("eventing.knative.dev/v1", "brokers")
 _TRIGGERS = kind("eventing.knative.dev/v1", "triggers")
 _TIMERS = kind("sources.knative.dev/v1", "pingsources")
 _WORKFLOW_TEMPLATES = kind("argoproj.io/v1alpha1", "workflowtemplates")
+_OWNER = "polyshare-ledger-owner"  # the Secret that operators delete once the contracts exist
 _TEMPLATES = ("polyshare-ingest", "polyshare-train", "polyshare-translate")
 _WAITING = {  # why a container does not start → what to do
     "ImagePullBackOff": "push the image, or give the service account a pull secret",
@@ -168,6 +169,8 @@ def _pods(seen: Seen) -> Iterator[Finding]:
             continue
         if pod["status"].get("phase") == "Succeeded":
             continue
+        if labels.get("app") == "ledger-deploy" and seen.cluster.get(SECRETS, _OWNER) is None:
+            continue  # after an upgrade, it never starts without the key; the check of the ledger covers the contracts
         name, stuck = pod["metadata"]["name"], _stuck(pod)
         ready = any(c["type"] == "Ready" and c["status"] == "True" for c in pod["status"].get("conditions") or ())
         mend = f"kubectl -n {seen.cluster.namespace} describe pod {name}"
