@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,7 @@ class User(Machine):
         return Client(Profile.read({"POLYSHARE_CONFIG": str(self.home / ".config/polyshare/profile.json")}))
 
     def status(self, asset: str) -> dict[str, Any]:
+        time.sleep(1)  # tests poll it, and each command takes the node a second of CPU
         return dict(json.loads(self.polyshare("status", asset, "--json", expect=None).stdout or "{}"))
 
     def until(self, asset: str, *states: str, seconds: float = 600) -> dict[str, Any]:

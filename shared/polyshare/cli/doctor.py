@@ -32,7 +32,7 @@ _PROBE_IMAGE = "docker.io/library/busybox:1.37"
     help="Check the cluster of KUBECONFIG instead. Before the first apply, test it with temporary pods and print "
     "Terraform's variables.",
 )
-@click.option("--namespace", metavar="NAME", help="Its namespace.  [default: polyshare]")
+@click.option("--namespace", metavar="NAME", help="The namespace of polyshare there.  [default: polyshare]")
 @click.option(
     "--probe-image", metavar="IMAGE", help=f"The image of those pods, with busybox.  [default: {_PROBE_IMAGE}]"
 )
@@ -53,7 +53,7 @@ def doctor(
     from polyshare.stack.layout import Layout
 
     if cluster and gpu:
-        raise Invalid("--gpu checks this machine, so it does not go with --cluster")
+        raise Invalid("--gpu checks this machine, so it does not go with --cluster: --end-to-end runs a GPU job there")
     for option, value in (("--namespace", namespace), ("--probe-image", probe_image), ("--end-to-end", end_to_end)):
         if value and not cluster:
             raise Invalid(f"{option} goes with --cluster")

@@ -86,7 +86,7 @@ class S3Store:
         lock = read("object_lock_configuration").get("ObjectLockConfiguration", {})
         retention = "default retention, which delays erasures" if "Rule" in lock else "no default retention"
         versioning = "on" if read("bucket_versioning").get("Status") == "Enabled" else "off"
-        cors = "CORS is set" if read("bucket_cors") else "no CORS rule: browsers can't load or upload"
+        cors = "CORS is set" if read("bucket_cors") else "no CORS rule, which only a page at another address needs"
         return f"{retention}; versioning is {versioning}; {cors}"
 
     def put(self, bucket: Bucket, key: str, data: bytes, *, if_absent: bool = False) -> bool:

@@ -59,12 +59,14 @@ class _Steps:
             mend = "fix the cause; your profile (polyshare login) must be that of a publisher in this registry"
             yield Finding(what, False, error.message, mend)
             return None
+        self._say(f"waiting for {asset}; polyshare status shows its progress")
         try:
             state = self._wait(asset)
             self._verify(asset)
         except PolyshareError as error:
             yield Finding(what, False, error.message, f"polyshare status {asset}; polyshare logs {asset}")
             return None
+        self._say(f"{asset} is {state} and verified")
         yield Finding(what, True, f"{asset} is {state} and verified, after {time.monotonic() - started:.0f} s")
         return asset
 

@@ -21,7 +21,7 @@ if busybox mkdir /data/probe; then echo writable=yes; busybox rmdir /data/probe;
 
 
 def check_storage(cluster: KubernetesApi, probes: Probes, variables: Variables) -> Iterator[Finding]:
-    """Sets `storage.class`, `settings.runner_volumes` and `chown_volumes`."""
+    """Sets `storage.class`, `settings.runner_volumes`, and `chown_volumes` with `address.certificate`."""
     zones = {node["metadata"].get("labels", {}).get(_ZONE) for node in cluster.list(NODES)} - {None}
     chosen = choose_class(cluster.list(_CLASSES), len(zones))
     if chosen is None:
@@ -61,7 +61,7 @@ def judge_class(chosen: Object, zones: int) -> Finding:
 def judge_volume(results: Mapping[str, str]) -> Finding:
     if results["writable"] != "yes":
         found = "binds, but ignores fsGroup, so it needs chown_volumes"
-        mend = "the gateway can't keep a certificate on such a volume: name a TLS Secret in address.certificate"
+        mend = "the gateway can't keep a certificate on such a volume: create the TLS Secret in address.certificate"
         return Finding("volume", True, found, mend, warning=True)
     if results["group"] != str(USER):
         return Finding("volume", True, "binds; it ignores fsGroup, but every user can write to it")
@@ -84,6 +84,7 @@ def _try_volume(probes: Probes, storage_class: str, variables: Variables) -> Fin
         return Finding("volume", False, found, mend)
     if results["writable"] != "yes":
         assign(variables, "chown_volumes", True)
+        assign(variables, "address.certificate", "gateway-tls")
     return judge_volume(results)
 
 
