@@ -137,7 +137,12 @@ def _gated(runs: Runs, options: Options, stack: ExitStack) -> _Gated:
             raise
         first = error
     gate = stack.enter_context(runs.gate("gate-again"))
-    candidate, converted = _convert(runs, options, "float32", "2")
+    try:
+        candidate, converted = _convert(runs, options, "float32", "2")
+    except Stopped:
+        raise
+    except TranslationFailed as error:  # such as for an ONNX file, whose types are fixed
+        raise first from error
     try:
         reason = f"float64 was tried first: {first.message}"[:1000]
         return _pass(runs, gate, options, candidate, converted, reason, "2")

@@ -1,0 +1,24 @@
+"""ONNX files that users import."""
+
+import shutil
+
+import pytest
+
+from polyshare.translation.pipeline import TranslationFailed
+from tests.support.paths import VECTORS
+from tests.support.translation.workshop import Workshop
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_refused_file_in_float64_keeps_the_gates_reason(tmp_path):
+    """Its types can't be changed, so the second attempt, in float32, fails for a reason of its own."""
+
+    def damage(program, out):
+        if program == "translate.py" and (out / "candidate.onnx").exists():
+            (out / "candidate.onnx").write_bytes(b"damaged")
+
+    (tmp_path / "model").mkdir()
+    shutil.copy(VECTORS / "translation-format-2/model.onnx", tmp_path / "model")
+    with pytest.raises(TranslationFailed, match="the gate"):
+        Workshop(tmp_path / "work", tamper=damage).translate(tmp_path)
