@@ -27,14 +27,15 @@ pytestmark = pytest.mark.skipif(not shutil.which("podman"), reason="there is no 
 @pytest.mark.parametrize("trainer", TRAINERS)
 def test_a_trainer_and_its_translator(trainer, jobs):
     model = jobs.perform("train", {"train": {"rows.csv": ROWS}}, environment=pinned(trainer))
-    jobs.translate({"model": model, "test": {"rows.csv": ROWS}}, f"translator-{trainer}", "gate")
+    jobs.translate({"model": model, "test": {"rows.csv": ROWS}}, f"translator-{trainer}")
 
 
 @pytest.mark.parametrize("gate", GATES)
 def test_a_gate_and_the_translator_of_onnx(gate, jobs):
-    """On the CPU, which every build of ONNX Runtime has."""
+    """All gates have the same programs, so each can serve a translation, on the CPU."""
+    jobs.images[pinned("gate")] = _image(pinned(gate))
     model = (ROOT / "tests/vectors/translation-format-2/model.onnx").read_bytes()
-    jobs.translate({"model": {"model.onnx": model}}, "translator-onnx", gate)
+    jobs.translate({"model": {"model.onnx": model}}, "translator-onnx", opset=22)  # older runtimes lack the newest
 
 
 def test_no_environment_is_left_out():
@@ -69,9 +70,9 @@ class Jobs:
         assert completion["outcome"] != "failed", completion["reason"]
         return self.platform.result(job)
 
-    def translate(self, channels, translator, gate):
-        environments = {"environment": pinned(translator), "gate": pinned(gate)}
-        files = self.perform("translate", channels, translate={"opset": None}, **environments)
+    def translate(self, channels, translator, opset=None):
+        environments = {"environment": pinned(translator), "gate": pinned("gate")}
+        files = self.perform("translate", channels, translate={"opset": opset}, **environments)
         assert {"model.onnx", "certificate.json"} <= files.keys()
         assert set(environments.values()) <= self.images.keys()
 
