@@ -1,5 +1,5 @@
 #!/bin/sh
-# The steps of wait.tf. KUBECONFIG, NAMESPACE and TIMEOUT come from there.
+# The steps of wait.tf. KUBECONFIG, NAMESPACE and TIMEOUT (seconds) come from there.
 #   set-up   waits for the Jobs that migrate the database, create the buckets and deploy the contracts
 #   failed   prints the revisions that Knative has given up on, as JSON
 #   ready    restarts those, and waits for all functions and triggers
@@ -7,10 +7,19 @@ set -eu
 
 k() { kubectl -n "$NAMESPACE" "$@"; }
 
-wait_for() {
-  k wait --timeout="$TIMEOUT" "$@" && return
-  echo "polyshare doctor --cluster --namespace $NAMESPACE names the cause. Fix it, then apply again." >&2
-  exit 1
+deadline=$(($(date +%s) + TIMEOUT))
+
+is_met() {  # is_met CONDITION OBJECT…: waits a minute. After the deadline, it ends the script instead of failing
+  condition=$1
+  shift
+  report=$(k wait --timeout=60s --for="condition=$condition" "$@" 2>&1) && return
+  if [ "$(date +%s)" -ge "$deadline" ]; then
+    echo "$report" >&2
+    echo "polyshare doctor --cluster --namespace $NAMESPACE names the cause. Fix it, then apply again." >&2
+    exit 1
+  fi
+  sleep 5
+  return 1
 }
 
 failed_revisions() {
@@ -27,7 +36,7 @@ set-up)
   jobs=$(k get jobs -l app.kubernetes.io/part-of=polyshare -o name)
   for job in $jobs; do
     case $job in */ledger-deploy-*) [ -n "$owner" ] || continue ;; esac
-    wait_for --for=condition=Complete "$job"
+    until is_met Complete "$job"; do echo "waiting for $job"; done
   done
   ;;
 failed)
@@ -38,6 +47,9 @@ ready)
   for revision in $(failed_revisions); do
     k delete revisions.serving.knative.dev "$revision" --ignore-not-found --wait=false # Knative creates it again
   done
-  wait_for --for=condition=Ready ksvc,trigger,broker,pingsource --all
+  until is_met Ready ksvc,trigger,broker,pingsource --all; do
+    # If its webhook was down, Knative tries a trigger's subscription again only after a change.
+    k annotate subscriptions.messaging.knative.dev --all --overwrite "polyshare/retried=$(date +%s)" >/dev/null || true
+  done
   ;;
 esac

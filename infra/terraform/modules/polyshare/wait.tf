@@ -5,7 +5,7 @@ locals {
   waits = [for wait in var.wait[*] : {
     KUBECONFIG = pathexpand(wait.kubeconfig)
     NAMESPACE  = var.namespaces.functions
-    TIMEOUT    = "${wait.seconds}s"
+    TIMEOUT    = tostring(wait.seconds)
   }]
 }
 
