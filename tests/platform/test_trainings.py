@@ -1,14 +1,16 @@
 """Jobs on Argo in the environments that publish.sh publishes by default. Each test can run alone."""
 
 import json
-
-from huggingface_hub import snapshot_download
+import os
+import subprocess
 
 from tests.platform.deployment import Deployment
 from tests.platform.user import User
 from tests.support import wheels
 from tests.support.cluster.world import wait
-from tests.support.paths import ROOT
+from tests.support.paths import BIN, ROOT
+
+ENVIRON = dict(os.environ)  # the fixture `user` later trusts only the certificate of the deployment
 
 COUNT = """
 import json, os, pathlib, greeting
@@ -30,10 +32,10 @@ def test_imported_onnx_file_is_translated(user: User) -> None:
 
 
 def test_imported_transformers_model_is_translated(user: User) -> None:
-    wanted = ["*.json", "*.txt", "model.safetensors"]
-    folder = snapshot_download(
-        "cross-encoder/ms-marco-MiniLM-L6-v2", allow_patterns=wanted, local_dir=user.home / "hub"
-    )
+    folder = user.home / "hub"
+    download = BIN / "hf", "download", "cross-encoder/ms-marco-MiniLM-L6-v2", "--local-dir", folder
+    files = "config.json", "tokenizer.json", "tokenizer_config.json", "model.safetensors"
+    subprocess.run([*download, *files], env=ENVIRON, check=True, timeout=600)
     model = user.json("model", "import", str(folder))["id"]
     translation = user.json("translate", model)["id"]
     user.finished(translation, "translated")
