@@ -10,6 +10,7 @@ spec:
     - {name: image, value: "polyshare/functions:latest"}  # of the steps
     - {name: images, value: ""}                           # prefix of the images built from uv: environments
     - {name: gpu-resource, value: nvidia.com/gpu}
+    - {name: runtime-class, value: ""}                    # of runs with GPUs, such as nvidia on k3s
     - {name: node-selector, value: "{}"}                  # JSON, for all pods of a job: they share a volume
     - {name: tolerations, value: "[]"}                    # JSON
     - {name: patience, value: "1800"}                     # seconds that a run may wait for its image or a node
@@ -44,6 +45,7 @@ spec:
         value: |
           {"image": "{{workflow.parameters.image}}", "images": "{{workflow.parameters.images}}", "patience": {{workflow.parameters.patience}},
            "gpu_resource": "{{workflow.parameters.gpu-resource}}", "queue": "{{workflow.parameters.queue}}",
+           "runtime_class": "{{workflow.parameters.runtime-class}}",
            "node_selector": {{workflow.parameters.node-selector}}, "tolerations": {{workflow.parameters.tolerations}}}
       securityContext:
         {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
