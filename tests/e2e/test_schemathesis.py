@@ -107,12 +107,15 @@ def test_responses_conform_to_the_openapi_document(case: schemathesis.Case, serv
     ways = {name for way in case.operation.definition.raw.get("security", ()) for name in way}
     is_event = case.media_type == "application/cloudevents+json" or ways == {"events"}
     token = served.tokens["events" if is_event else "job" if "job" in ways else "token"]
+    checks = CHECKS
     if "ref" in (case.path_parameters or {}) and len(str(case.path_parameters["ref"])) % 2:
         case.path_parameters["ref"] = served.asset
+        # This can make an invalid request valid.
+        checks = [check for check in CHECKS if check.__name__ != "negative_data_rejection"]
     case.call_and_validate(
         base_url=served.url,
         session=served.session,
         headers={"Authorization": f"Bearer {token}"},
-        checks=CHECKS,
+        checks=checks,
         timeout=SECONDS,
     )
