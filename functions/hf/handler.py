@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from polyshare.operations.access import organisation_of
-from polyshare.operations.compat import hub_commits
+from polyshare.operations.hub import commits
 from polyshare.web.hub import history
 from polyshare.web.hub.function import HubFunction
 from polyshare.web.hub.reading import can_read, can_write, info, paths_info, resolve, tree, whoami
@@ -61,14 +61,14 @@ function = HubFunction(
         Route("DELETE", _REPOSITORY + "/tag/{revision}", history.delete_tag, {200: Content}),
         _get("/{org}/{name}/resolve/{revision}/{path:path}", resolve),
         _get("/{kind}/{org}/{name}/resolve/{revision}/{path:path}", resolve),
-        _post("/api/repos/create", create, hub_commits.Create),
+        _post("/api/repos/create", create, commits.Create),
         _post("/api/validate-yaml", validate_yaml, dict, auth="anyone"),
-        _post(_REPOSITORY + "/preupload/{revision}", preupload, hub_commits.Preupload),
+        _post(_REPOSITORY + "/preupload/{revision}", preupload, commits.Preupload),
         _get(_REPOSITORY + "/xet-write-token/{revision}", no_xet),
-        *(_post(kind + _LFS + "/batch", start_uploads, hub_commits.Batch) for kind in ("", "/{kind}")),
+        *(_post(kind + _LFS + "/batch", start_uploads, commits.Batch) for kind in ("", "/{kind}")),
         Route("PUT", PARTS, put_part, {200: Content}, auth="anyone", query=("ticket",), file="*", admit=admit_part),
         *(_post(kind + _LFS + "/sent", sent, dict, auth="anyone") for kind in ("", "/{kind}")),
-        *(_post(kind + _LFS + "/verify", verify, hub_commits.Object) for kind in ("", "/{kind}")),
+        *(_post(kind + _LFS + "/verify", verify, commits.Object) for kind in ("", "/{kind}")),
         _post(
             _REPOSITORY + "/commit/{revision}",
             commit,

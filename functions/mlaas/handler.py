@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
+from polyshare.api import mlaas as bodies
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
-from polyshare.operations.compat import mlaas as operations
-from polyshare.operations.compat import mlaas_api as bodies
+from polyshare.operations import mlaas as operations
 from polyshare.operations.reading.content import archive, open_content, read
 from polyshare.web.form import form_parts
 from polyshare.web.function import Function

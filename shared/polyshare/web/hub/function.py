@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from polyshare.errors import Invalid, NotFound, PolyshareError
-from polyshare.operations.compat import hub
+from polyshare.operations.hub import repositories
 from polyshare.web.function import Function
 from polyshare.web.hub.protocol import as_header
 from polyshare.web.problems import problem
@@ -42,7 +42,11 @@ _UNSUPPORTED = {
     "(/datasets)?/[^/]+/[^/]+/info/refs": "a registry is no Git server: use hf download and hf upload",
 }
 _WITHOUT_ORGANISATION = "/api/(models|datasets)/[^/]+(/(revision|tree)/.*)?|(/datasets)?/[^/]+/resolve/.*"
-_CODES = {hub.EntryNotFound: "EntryNotFound", hub.RevisionNotFound: "RevisionNotFound", NotFound: "RepoNotFound"}
+_CODES = {
+    repositories.EntryNotFound: "EntryNotFound",
+    repositories.RevisionNotFound: "RevisionNotFound",
+    NotFound: "RepoNotFound",
+}
 
 
 class HubFunction(Function):

@@ -7,7 +7,8 @@ from typing import Any
 from msgspec import Struct
 
 from polyshare.catalogue.assets import Asset
-from polyshare.operations.compat import hub, hub_refs
+from polyshare.operations.hub import refs as hub_refs
+from polyshare.operations.hub import repositories
 from polyshare.web.hub.protocol import as_json, as_time, endpoint, named, warning
 from polyshare.web.route import Answer, Call
 
@@ -29,9 +30,9 @@ def commits(call: Call) -> Answer:
 
 def refs(call: Call) -> Answer:
     """The branch main, and the aliases as tags."""
-    newest = hub.find_version(call.ports, call.caller, *named(call), "main")
+    newest = repositories.find_version(call.ports, call.caller, *named(call), "main")
     tags = [_ref("tags", *tag) for tag in hub_refs.tags(call.ports, call.caller, newest).items()]
-    branches = [_ref("heads", "main", hub.commit_of(newest))]
+    branches = [_ref("heads", "main", repositories.commit_of(newest))]
     return Answer(200, as_json({"branches": branches, "tags": tags, "converts": [], "pullRequests": []}))
 
 
@@ -50,7 +51,7 @@ def delete_tag(call: Call) -> Answer:
 
 def _commit(asset: Asset) -> dict[str, Any]:
     return {
-        "id": hub.commit_of(asset),
+        "id": repositories.commit_of(asset),
         "authors": [{"user": asset.owner}],
         "date": as_time(asset.created),
         "title": str(asset.fields.get("commit_message") or f"Version {asset.version or 1}"),

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from polyshare import api
 from polyshare.errors import Unauthenticated
 from polyshare.operations.access import organisation_of
-from polyshare.operations.compat import hub
+from polyshare.operations.hub import repositories
 from polyshare.operations.reading.fetch_asset import note_read, sign
 from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.downloads import ranged
@@ -21,7 +21,8 @@ def info(call: Call) -> Answer:
     detailed = call.query.get("blobs", "").lower() == "true"
     keep = ("size", "lfs") if detailed else ()
     siblings = [
-        {"rfilename": path, **{name: hub.entry(file)[name] for name in keep}} for path, file in found.files.items()
+        {"rfilename": path, **{name: repositories.entry(file)[name] for name in keep}}
+        for path, file in found.files.items()
     ]
     about = {"id": found.name, "sha": found.commit, "private": found.is_private, "siblings": siblings}
     asset = found.asset
@@ -41,7 +42,9 @@ def paths_info(call: Call) -> Answer:
     paths = [path for path in (wanted if isinstance(wanted, list) else [wanted]) if isinstance(path, str)]
     others = set(paths) - found.files.keys()
     folders = [one for one in found.entries("", recursive=True) if one["path"] in others] if others else []
-    return Answer(200, as_json([hub.entry(found.files[path]) for path in paths if path in found.files] + folders))
+    return Answer(
+        200, as_json([repositories.entry(found.files[path]) for path in paths if path in found.files] + folders)
+    )
 
 
 def resolve(call: Call) -> Answer:
@@ -67,7 +70,7 @@ def resolve(call: Call) -> Answer:
 
 def can_read(call: Call) -> Answer:
     """Whether the caller can download a repository."""
-    hub.find_version(call.ports, call.caller, *named(call), "main")
+    repositories.find_version(call.ports, call.caller, *named(call), "main")
     return Answer(200, as_json({}))
 
 
@@ -85,6 +88,6 @@ def whoami(call: Call) -> Answer:
     return Answer(200, as_json({"type": "user", "name": call.caller.subject, "orgs": organisations, "auth": {}}))
 
 
-def _repository(call: Call) -> hub.Repository:
+def _repository(call: Call) -> repositories.Repository:
     kind, name = named(call)
-    return hub.find(call.ports, call.caller, kind, name, call.path.get("revision", "main"))
+    return repositories.find(call.ports, call.caller, kind, name, call.path.get("revision", "main"))

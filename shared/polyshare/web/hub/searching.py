@@ -7,7 +7,7 @@ from typing import Any
 
 from polyshare.api import Listed
 from polyshare.domain.assets import COMPLETE, Kind
-from polyshare.operations.compat import hub
+from polyshare.operations.hub import repositories
 from polyshare.operations.reading.lineage import MAX_PAGE, listing
 from polyshare.web.hub.protocol import TAG_FIELDS, as_json, as_time, tags_of, warning
 from polyshare.web.route import Answer, Call
@@ -17,7 +17,7 @@ _MOST_PAGES = 50  # for each kind of asset
 
 def search(call: Call) -> Answer:
     """Search models or datasets by name and by the tags of their cards. The most recently changed comes first."""
-    kinds, limit = hub.kinds(call.path["kind"]), call.integer("limit", 0, maximum=10**9) or None
+    kinds, limit = repositories.kinds(call.path["kind"]), call.integer("limit", 0, maximum=10**9) or None
     words = [word.rpartition("/")[2].lower() for word in call.query.get("search", "").split(",")]
     wanted = set(filter(None, call.query.get("filter", "").lower().split(",")))
     notes: list[str] = []

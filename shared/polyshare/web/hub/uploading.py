@@ -10,7 +10,8 @@ from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.operations.compat import hub_commits, hub_parts
+from polyshare.operations.hub import commits
+from polyshare.operations.hub import parts as hub_parts
 from polyshare.operations.storage.room import check_room
 from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.hub.gitignore import GitIgnore
@@ -23,9 +24,9 @@ _SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files 
 
 def create(call: Call) -> Answer:
     """Reserve a name."""
-    body: hub_commits.Create = call.body
+    body: commits.Create = call.body
     public = body.visibility == "public" or body.private is False
-    name, is_new = hub_commits.create(
+    name, is_new = commits.create(
         call.ports,
         call.caller,
         f"{body.type or 'model'}s",
@@ -45,17 +46,17 @@ def validate_yaml(call: Call) -> Answer:
 def preupload(call: Call) -> Answer:
     """How to send each file: in the commit, or before it."""
     kind, name = named(call)
-    base = hub_commits.newest(call.ports, call.caller, kind, name)
+    base = commits.newest(call.ports, call.caller, kind, name)
     files, ignored, rules = [], [], GitIgnore(call.body.gitIgnore or "")
     changed = 0  # bytes; a file of the same size may be unchanged, and large files are checked with their batch
     for file in call.body.files:
-        if hub_commits.is_left_out(file.path) or rules.ignores(file.path):
+        if commits.is_left_out(file.path) or rules.ignores(file.path):
             ignored.append(file.path)
             files.append({"path": file.path, "uploadMode": "regular", "shouldIgnore": True, "oid": None})
             continue
         is_large = file.size > LARGEST_FILE or file.path.endswith(_SENT_FIRST)
         known, mode = base.files.get(check_path(file.path)), "lfs" if is_large else "regular"
-        oid = hub_commits.checked_sha256(base, known) if known and mode == "lfs" else None
+        oid = commits.checked_sha256(base, known) if known and mode == "lfs" else None
         files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": False, "oid": oid})
         if mode == "regular" and (known is None or known.size != file.size):
             changed += file.size
@@ -68,7 +69,7 @@ def start_uploads(call: Call) -> Answer:
     kind, name = named(call)
     wanted = list({one.oid: one for one in call.body.objects}.values())  # clients list a file once for each path
     here, objects = url_of(call, kind, name) + ".git/info/lfs/objects", []
-    all_tickets = hub_commits.start_uploads(call.ports, call.caller, kind, name, wanted)
+    all_tickets = commits.start_uploads(call.ports, call.caller, kind, name, wanted)
     for one, tickets in zip(wanted, all_tickets, strict=True):
         parts = [f"{endpoint(call)}{PARTS}?{urlencode({'ticket': ticket})}" for ticket in tickets]
         header = {f"{number:05}": url for number, url in enumerate(parts, 1)} | {"chunk_size": str(part_size(one.size))}
@@ -96,7 +97,7 @@ def sent(call: Call) -> Answer:
 
 def verify(call: Call) -> Answer:
     """Check a file in the store."""
-    hub_commits.check(call.ports, call.caller, *named(call), call.body)
+    commits.check(call.ports, call.caller, *named(call), call.body)
     return Answer(200, as_json({}))
 
 
@@ -106,7 +107,7 @@ def commit(call: Call) -> Answer:
     if call.path["revision"] != "main" or call.query.get("create_pr"):
         raise Invalid("a registry has versions, but no branches or pull requests: commit to main, then use create_tag")
     assert call.stream is not None
-    oid, hidden = hub_commits.commit(call.ports, call.caller, kind, name, call.stream)
+    oid, hidden = commits.commit(call.ports, call.caller, kind, name, call.stream)
     url = f"{url_of(call, kind, name)}/commit/{oid}"
     return Answer(200, as_json({"success": True, "commitOid": oid, "commitUrl": url}, _left_out(hidden)))
 

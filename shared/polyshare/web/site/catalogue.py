@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 from polyshare import api
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
-from polyshare.operations.compat.mlaas import at_address
+from polyshare.operations.mlaas import at_address
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.lineage import listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries

@@ -18,7 +18,7 @@ from polyshare.catalogue.tables import assets, multiparts
 from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict
-from polyshare.operations.compat.hub_commits import commit
+from polyshare.operations.hub.commits import commit
 from polyshare.ports import Bucket, Signed
 from tests.support.http_world import HttpWorld, Reply
 from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
@@ -256,7 +256,7 @@ def test_asset_with_too_many_files_is_refused_with_a_reason(
     hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Packed(tmp_path / "files", SMALL).register(hub.http.world, name="many")
-    monkeypatch.setattr("polyshare.operations.compat.hub._MOST_FILES", 300)
+    monkeypatch.setattr("polyshare.operations.hub.repositories._MOST_FILES", 300)
     answer = hub.call("GET", "/api/datasets/acme/many/tree/main")
     assert (answer.status, "use polyshare fetch" in answer.json["error"]) == (413, True)
 

@@ -14,8 +14,8 @@ from polyshare.domain.assets import COMPLETE, Caller
 from polyshare.domain.foreign_aliases import from_alias, to_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations.access import find_to_govern
-from polyshare.operations.compat.hub import RevisionNotFound, find_version, tag_of
 from polyshare.operations.governance.aliases import remove_alias, set_alias
+from polyshare.operations.hub.repositories import RevisionNotFound, find_version, tag_of
 from polyshare.operations.rule import readable
 
 _USABLE = assets.c.state.in_(COMPLETE), assets.c.revoked.is_(None), assets.c.erased.is_(None)

@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
+from polyshare.api import mlaas
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
-from polyshare.operations.compat import mlaas_api as mlaas
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from polyshare.web import openapi

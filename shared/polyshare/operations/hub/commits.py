@@ -29,8 +29,8 @@ from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.selection import is_hidden
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, TooLarge, Unavailable
 from polyshare.operations.access import organisation_of
-from polyshare.operations.compat.hub import Contents, EntryNotFound, Repository, RevisionNotFound, find, kinds
-from polyshare.operations.compat.hub_parts import started, tickets
+from polyshare.operations.hub.parts import started, tickets
+from polyshare.operations.hub.repositories import Contents, EntryNotFound, Repository, RevisionNotFound, find, kinds
 from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.registration.declare import Declaration, declare
 from polyshare.operations.registration.register import acknowledge, confirm, last_version

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.api import AssetDocument, RegisterImportedModel, RegisterModel
+from polyshare.api import AssetDocument, RegisterImportedModel, RegisterModel, mlaas
 from polyshare.catalogue.assets import Asset, find_asset, find_assets
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
@@ -20,7 +20,6 @@ from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import Entry, check_path
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
 from polyshare.operations.access import find, has_address, organisation_of
-from polyshare.operations.compat import mlaas_api as mlaas
 from polyshare.operations.reading import fetch_asset as fetch
 from polyshare.operations.reading.prove import contract
 from polyshare.operations.registration.environments import pin_current

@@ -1,1 +1,0 @@
-"""The interfaces of other registries: the Hugging Face Hub and MLaaS."""

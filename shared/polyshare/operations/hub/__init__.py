@@ -1,0 +1,1 @@
+"""The registry as a Hugging Face Hub. `web.hub` has the handlers."""
