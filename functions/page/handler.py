@@ -6,9 +6,8 @@ from polyshare import api
 from polyshare.web import pages
 from polyshare.web.function import Function
 from polyshare.web.pages import Page, Redirect
-from polyshare.web.route import Content, Route
-from polyshare.web.site import assets, catalogue, datasets, files, fixed, settings, training
-from polyshare.web.site.sessions import (
+from polyshare.web.pages.handlers import assets, catalogue, datasets, files, fixed, settings, training
+from polyshare.web.pages.handlers.sign_in import (
     begin_session,
     invitation,
     issuer,
@@ -18,6 +17,7 @@ from polyshare.web.site.sessions import (
     signed_in,
     use_link,
 )
+from polyshare.web.route import Content, Route
 from polyshare.web.uploads import confirm_upload, upload_urls
 
 _PAGE, _BYTES = {200: Page}, {200: Content}

@@ -18,7 +18,8 @@ from polyshare.errors import (
     TooLarge,
     Unauthenticated,
 )
-from polyshare.operations.governance import sessions, tokens
+from polyshare.operations.governance import tokens
+from polyshare.operations.pages import sessions
 from polyshare.private_files import read_secret
 from polyshare.web.auth import is_secret
 from polyshare.web.route import Route

@@ -17,8 +17,8 @@ import pytest
 
 from polyshare.client.auth.session import sign_in
 from polyshare.errors import Unauthenticated
-from polyshare.operations.governance import sessions
-from polyshare.operations.governance import sign_in as links
+from polyshare.operations.pages import sessions
+from polyshare.operations.pages import sign_in as links
 from tests.support.http_server import listening
 from tests.support.http_world import HttpWorld, Reply
 

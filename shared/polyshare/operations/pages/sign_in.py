@@ -16,7 +16,7 @@ from polyshare.api import Invitation, Issuer
 from polyshare.catalogue.tables import sign_ins
 from polyshare.context import Ports
 from polyshare.errors import Unauthenticated
-from polyshare.operations.governance import sessions
+from polyshare.operations.pages import sessions
 from polyshare.transport import oidc
 
 BROWSER_SECONDS, INVITATION_SECONDS = 120.0, 7 * 86_400.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.errors import Unauthenticated
-from polyshare.operations.governance import sessions, sign_in
+from polyshare.operations.pages import sessions, sign_in
 from polyshare.web import pages
 from polyshare.web.pages import Page, Redirect, oidc
 from polyshare.web.request import caller_of

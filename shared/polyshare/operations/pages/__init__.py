@@ -1,0 +1,1 @@
+"""Signing in to the web page. `web.pages` has the page itself."""
