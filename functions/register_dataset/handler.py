@@ -8,8 +8,8 @@ from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
 from polyshare.events import Event
 from polyshare.operations.access import organisation_of
+from polyshare.operations.inbox.drops import look_at_keys, start_time
 from polyshare.operations.registration.files import register_dataset as register
-from polyshare.operations.registration.inbox import look_at_keys, start_time
 from polyshare.store.notifications import handshake, keys
 from polyshare.web.form_registration import register_request
 from polyshare.web.function import Function

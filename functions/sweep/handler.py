@@ -2,9 +2,9 @@
 
 from polyshare.context import Ports
 from polyshare.events import SWEEP_DUE, Event
+from polyshare.operations.inbox.drops import forward
 from polyshare.operations.recovery.sweep import send_again
 from polyshare.operations.recovery.sweep import sweep as run
-from polyshare.operations.registration.inbox import forward
 from polyshare.store.notifications import keys
 from polyshare.web.function import Function
 

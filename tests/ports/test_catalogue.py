@@ -26,11 +26,11 @@ from polyshare.domain.manifest import Manifest
 from polyshare.errors import Conflict, Forbidden, PolyshareError, Unavailable
 from polyshare.operations import journal
 from polyshare.operations.governance.govern import audit_log
+from polyshare.operations.inbox import drops
 from polyshare.operations.jobs.attempts import start
 from polyshare.operations.reading.lineage import listing
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery import rebuild
-from polyshare.operations.registration import inbox
 from polyshare.operations.registration.anchor import anchor
 from polyshare.operations.registration.register import freeze
 from polyshare.operations.rule import readable
@@ -266,7 +266,7 @@ def test_files_reused_during_erasure_are_kept(world: World) -> None:
 
 def test_concurrent_inbox_scans_create_one_dataset(world: World) -> None:
     world.drop("acme/digits/", {"a.csv": b"1"})
-    begun = run_concurrently(*[lambda: inbox.look(world.ports)] * MANY)
+    begun = run_concurrently(*[lambda: drops.look(world.ports)] * MANY)
     assert sum(begun) == 1
     assert count(world, inbox_drops) == count(world, assets) == 1
 

@@ -1,6 +1,6 @@
 """Find the changed object in the notifications of different object stores.
 
-A notification is only a hint for `operations.registration.inbox`, because it can be forged, lost or repeated. So
+A notification is only a hint for `operations.inbox.drops`, because it can be forged, lost or repeated. So
 nothing here raises an error: for an unknown format, the whole inbox is searched.
 """
 

@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from polyshare.events import Event
-from polyshare.operations.registration.inbox_sources import completed_by
+from polyshare.operations.inbox.sources import completed_by
 from polyshare.store.notifications import handshake, keys
 from tests.support.http_world import EVENT_TOKEN, HttpWorld
 from tests.support.paths import VECTORS

@@ -15,8 +15,8 @@ from polyshare.context import Ports
 from polyshare.errors import Conflict
 from polyshare.operations import journal
 from polyshare.operations.documents import erased_document
+from polyshare.operations.inbox import history as inbox
 from polyshare.operations.jobs.requests import uploads_of
-from polyshare.operations.registration import inbox_history as inbox
 from polyshare.operations.uploads.blobs import below, parts_key, prefix
 from polyshare.operations.uploads.parts import forget_parts
 from polyshare.ports import Bucket

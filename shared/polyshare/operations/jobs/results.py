@@ -28,10 +28,10 @@ from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import COMPLETED, FAILED
 from polyshare.operations import journal
 from polyshare.operations.documents import files_document
+from polyshare.operations.inbox.history import is_replaced
+from polyshare.operations.inbox.withdrawals import follow_withdrawals
 from polyshare.operations.jobs.requests import authenticate, inputs_of, upload_of, uploads_of
 from polyshare.operations.registration.declare import manifest_of
-from polyshare.operations.registration.inbox_history import is_replaced
-from polyshare.operations.registration.inbox_withdrawals import follow_withdrawals
 from polyshare.operations.registration.register import acknowledge, freeze, write_files
 from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents

@@ -29,11 +29,10 @@ from polyshare.errors import PolyshareError
 from polyshare.jobs.job import RunState
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
+from polyshare.operations.inbox import drops, status
 from polyshare.operations.jobs.attempts import ATTEMPTS, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
-from polyshare.operations.registration import inbox as drops
-from polyshare.operations.registration import inbox_status
 from polyshare.operations.registration.register import acknowledge
 from polyshare.operations.webhooks.queue import wake_webhooks
 
@@ -189,7 +188,7 @@ def _report_drops(ports: Ports) -> None:
     ended = sa.select(inbox_drops.c.asset).where(inbox_drops.c.problem.is_(None), sa.exists().where(*asset))
 
     def report(row: sa.Row[tuple[object, ...]]) -> None:
-        inbox_status.report(ports, str(row.asset))
+        status.report(ports, str(row.asset))
         with ports.catalogue.transaction() as connection:
             connection.execute(inbox_drops.update().where(inbox_drops.c.asset == row.asset).values(problem=""))
 

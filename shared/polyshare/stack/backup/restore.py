@@ -18,8 +18,8 @@ from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Conflict, Mismatch
 from polyshare.ledger.embedded.log import Standing
 from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.operations.inbox.sources import MARKER, SINCE, SUCCESS, sources
 from polyshare.operations.recovery.check import Checked, Damage
-from polyshare.operations.registration.inbox_sources import MARKER, SINCE, SUCCESS, sources
 from polyshare.operations.uploads.damage import mark
 from polyshare.ports import Bucket, Store
 from polyshare.settings import Settings

@@ -22,7 +22,7 @@ from polyshare.operations.governance.erasure import (
     has_stage,
     settling_seconds,
 )
-from polyshare.operations.registration.inbox_history import is_ingested_again
+from polyshare.operations.inbox.history import is_ingested_again
 from polyshare.ports import Bucket
 from polyshare.sandbox import scratch
 from polyshare.settings import Settings

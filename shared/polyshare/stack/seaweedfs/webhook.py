@@ -9,7 +9,7 @@ import uuid
 from typing import TYPE_CHECKING
 
 from polyshare import events
-from polyshare.operations.registration.inbox_sources import completed_by
+from polyshare.operations.inbox.sources import completed_by
 from polyshare.private_files import read_secret
 from polyshare.settings import Settings
 from polyshare.web.auth import is_secret

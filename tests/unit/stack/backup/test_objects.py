@@ -11,8 +11,8 @@ import sqlalchemy as sa
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import assets
 from polyshare.domain.hashing import digest_bytes
+from polyshare.operations.inbox.sources import status_key
 from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.registration.inbox_sources import status_key
 from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import Bucket
 from polyshare.stack.backup.folder import Backup, Index

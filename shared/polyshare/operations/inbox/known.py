@@ -11,9 +11,9 @@ from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
-from polyshare.operations.registration.inbox_history import later_drops
-from polyshare.operations.registration.inbox_sources import Objects
-from polyshare.operations.registration.inbox_status import OUTCOMES
+from polyshare.operations.inbox.history import later_drops
+from polyshare.operations.inbox.sources import Objects
+from polyshare.operations.inbox.status import OUTCOMES
 from polyshare.ports import Listed
 
 

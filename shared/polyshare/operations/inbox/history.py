@@ -8,7 +8,7 @@ from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
-from polyshare.operations.registration.inbox_sources import sources, status_key
+from polyshare.operations.inbox.sources import sources, status_key
 
 
 def is_replaced(connection: sa.Connection, asset: str) -> bool:

@@ -6,8 +6,8 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets
+from polyshare.operations.inbox.sources import SINCE
 from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.registration.inbox_sources import SINCE
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, World
 

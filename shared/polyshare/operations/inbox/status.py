@@ -11,9 +11,9 @@ from polyshare.catalogue.tables import assets, inbox_drops, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.errors import NotFound, TooLarge
-from polyshare.operations.registration.inbox_history import is_replaced
-from polyshare.operations.registration.inbox_sources import Objects, status_key
-from polyshare.operations.registration.inbox_withdrawals import RESTRICTED
+from polyshare.operations.inbox.history import is_replaced
+from polyshare.operations.inbox.sources import Objects, status_key
+from polyshare.operations.inbox.withdrawals import RESTRICTED
 from polyshare.ports import Listed
 
 LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file

@@ -10,8 +10,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, files, stages
 from polyshare.operations.governance.erasure import ERASURE_COMPLETE
+from polyshare.operations.inbox.sources import name_of, status_key
 from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.registration.inbox_sources import name_of, status_key
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, World
 

@@ -33,9 +33,8 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.listing import write
 from polyshare.domain.manifest import LIST, Together, check_path
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, TooLarge, Unavailable
-from polyshare.operations.registration.declare import check_metadata
-from polyshare.operations.registration.inbox_known import drops_of, known_drop, note_repetition, same_drop
-from polyshare.operations.registration.inbox_sources import (
+from polyshare.operations.inbox.known import drops_of, known_drop, note_repetition, same_drop
+from polyshare.operations.inbox.sources import (
     MARKER,
     SINCE,
     SUCCESS,
@@ -45,8 +44,9 @@ from polyshare.operations.registration.inbox_sources import (
     name_of,
     sources,
 )
-from polyshare.operations.registration.inbox_status import LARGEST_DOCUMENT, OUTCOMES, TEMPORARY, outcome, show, tidy
-from polyshare.operations.registration.inbox_withdrawals import Limit, check_not_withdrawn, limit_of, restrict
+from polyshare.operations.inbox.status import LARGEST_DOCUMENT, OUTCOMES, TEMPORARY, outcome, show, tidy
+from polyshare.operations.inbox.withdrawals import Limit, check_not_withdrawn, limit_of, restrict
+from polyshare.operations.registration.declare import check_metadata
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
 from polyshare.operations.storage.room import check_room

@@ -12,7 +12,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, audit, inbox_drops, stages
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Invalid
-from polyshare.operations.registration.inbox_sources import MARKER, Objects
+from polyshare.operations.inbox.sources import MARKER, Objects
 from polyshare.ports import Listed
 
 RESTRICTED = "restricted"  # a stage; its detail says why a version has fewer readers than its drop asked for

@@ -1,0 +1,1 @@
+"""Datasets that arrive in the inbox bucket, without an API call."""
