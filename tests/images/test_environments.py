@@ -13,7 +13,8 @@ import pytest
 
 from polyshare.jobs import steps
 from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.sandbox import container, environment
+from polyshare.sandbox import environment
+from polyshare.sandbox.isolation import container
 from polyshare.sandbox.run import Prepared
 from tests.support.paths import ROOT
 

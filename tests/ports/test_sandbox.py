@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.sandbox import bubblewrap, host
+from polyshare.sandbox.isolation import bubblewrap, host
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, Mount, Prepared, Run
 from tests.support.paths import ROOT

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.sandbox import bubblewrap, container, environment
+from polyshare.sandbox import environment
+from polyshare.sandbox.isolation import bubblewrap, container
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Mount, Prepared, Run
 from tests.support.paths import CACHE, ROOT

@@ -6,7 +6,7 @@ import os
 import sys
 from pathlib import Path
 
-from polyshare.sandbox import bubblewrap
+from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Run
 from tests.support.sandbox_attacks import MIB, bare

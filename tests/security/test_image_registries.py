@@ -14,7 +14,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from polyshare.errors import Invalid, Unavailable
-from polyshare.sandbox import container, registry
+from polyshare.sandbox import image_tags
+from polyshare.sandbox.isolation import container
 from polyshare.transport.destinations import Destinations
 from tests.support.world import World
 
@@ -87,16 +88,16 @@ def resolve(server, setting, lookups=None):
             lookups.append(host)
         return ["127.0.0.1"]
 
-    return registry.resolve(f"{server.host}/trainer:1", permitted=Destinations(setting, resolver))
+    return image_tags.resolve(f"{server.host}/trainer:1", permitted=Destinations(setting, resolver))
 
 
 def test_an_internal_registry_gets_no_connection_unless_it_is_listed(server):
     with pytest.raises(Invalid, match="POLYSHARE_REGISTRIES"):
         resolve(server, "public")
     with pytest.raises(Invalid, match="POLYSHARE_REGISTRIES"):
-        registry.resolve(f"127.0.0.1:{server.server_port}/trainer:1", [server.host])
+        image_tags.resolve(f"127.0.0.1:{server.server_port}/trainer:1", [server.host])
     assert server.connections == 0
-    assert registry.resolve(f"{server.host}/trainer:1", [server.host]) == DIGEST
+    assert image_tags.resolve(f"{server.host}/trainer:1", [server.host]) == DIGEST
 
 
 def test_each_request_has_one_lookup_and_keeps_its_name(server):

@@ -13,7 +13,7 @@ import tempfile
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from polyshare.sandbox import bubblewrap, host
+from polyshare.sandbox.isolation import bubblewrap, host
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Mount, Prepared, Run
 

@@ -175,7 +175,7 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
 def _sandbox() -> tuple[str | None, list[str]]:
     """The name of the jobs' sandbox, if one works, and the lines of a warning, unless it is bubblewrap."""
     from polyshare.sandbox.choose import choose
-    from polyshare.sandbox.container import Container
+    from polyshare.sandbox.isolation.container import Container
 
     try:
         sandbox = choose("uv:")

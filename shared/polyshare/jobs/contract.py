@@ -20,9 +20,9 @@ from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
 from polyshare.jobs.channels import CODE, PACKAGES
 from polyshare.jobs.launcher import install
-from polyshare.sandbox import scratch
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, PROGRAMS, Mount, Prepared, Run
+from polyshare.sandbox.supervision import scratch
 
 ROOT = "/opt/ml"
 DEFAULT_PROGRAM = "train.py"

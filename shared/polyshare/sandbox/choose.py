@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from polyshare.errors import Unavailable
-from polyshare.sandbox import bubblewrap, container
+from polyshare.sandbox.isolation import bubblewrap, container
+from polyshare.sandbox.isolation.trial import try_out
 from polyshare.sandbox.run import Overloaded, Sandbox
-from polyshare.sandbox.trial import try_out
 
 
 def choose(reference: str, owner: str = "none") -> Sandbox:

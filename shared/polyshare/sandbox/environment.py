@@ -24,9 +24,11 @@ from pathlib import Path
 import rfc8785
 
 from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.sandbox import container, host, registry, scratch
+from polyshare.sandbox import image_tags
 from polyshare.sandbox.installer import LOCK, WHEELS, install, make_readable
+from polyshare.sandbox.isolation import container, host
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
+from polyshare.sandbox.supervision import scratch
 from polyshare.transport.destinations import Destinations
 
 SHARED = "programs.txt"  # programs of other folders, one pattern per line, such as trainer/*.py or polyshare.data
@@ -62,7 +64,7 @@ def resolve(reference: str, registries: str | None = None) -> str:
     if registries is None:
         digest = container.resolve(rest)
     else:
-        digest = registry.resolve(rest, registries.split(","))
+        digest = image_tags.resolve(rest, registries.split(","))
     name, slash, last = rest.rpartition("/")
     return f"oci:{name}{slash}{last.partition(':')[0]}@{digest}"
 
@@ -73,7 +75,7 @@ def check_pull(reference: str, registries: str, permitted: Destinations) -> None
     if image == reference or not _IMAGE.fullmatch(image):
         return
     try:
-        registry.check_host(image, registries.split(","), permitted)
+        image_tags.check_host(image, registries.split(","), permitted)
     except Invalid:
         if not container.has(image):  # podman names the images that it builds localhost/…
             raise

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Conflict
-from polyshare.sandbox import scratch
 from polyshare.sandbox.environment import environment_folder, folder_digest, names, resolve
 from polyshare.sandbox.installer import PACKAGES, WHEELS
+from polyshare.sandbox.supervision import scratch
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from polyshare.sandbox.cgroup import Cgroup
 from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.supervision.cgroup import Cgroup
 
 
 def delegated(root: Path, controllers: str) -> Path:

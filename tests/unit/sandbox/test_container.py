@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.sandbox.container import Container
+from polyshare.sandbox.isolation.container import Container
 from polyshare.sandbox.run import Prepared, Run
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from polyshare.errors import TooLarge
 from polyshare.jobs.local import LocalRunner
-from polyshare.sandbox import container
+from polyshare.sandbox.isolation import container
 from tests.support.job_platform import Platform
 from tests.support.local_runner import daemon
 from tests.support.machine import wait_until

@@ -4,7 +4,7 @@ import os
 import threading
 from pathlib import Path
 
-from polyshare.sandbox.log import Log
+from polyshare.sandbox.supervision.log import Log
 
 
 def write_log(path: Path, data: bytes, limit: int) -> tuple[bytes, str]:

@@ -11,9 +11,10 @@ import pytest
 from polyshare.domain.assets import Action
 from polyshare.errors import Unavailable
 from polyshare.jobs.steps import Place, perform
-from polyshare.sandbox import bubblewrap, environment
+from polyshare.sandbox import environment
+from polyshare.sandbox.isolation import bubblewrap
+from polyshare.sandbox.isolation.trial import try_out
 from polyshare.sandbox.run import Sandbox
-from polyshare.sandbox.trial import try_out
 from tests.support.job_platform import Platform
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.sandbox.remedy import remedy
+from polyshare.sandbox.isolation.remedy import remedy
 from tests.support.paths import ROOT, SUPPORT
 
 ENGINE = """#!/bin/sh

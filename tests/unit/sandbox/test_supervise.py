@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.supervise import Watched, supervise
+from polyshare.sandbox.supervision.supervise import Watched, supervise
 
 
 def test_last_lines_of_a_short_job_are_reported(tmp_path):

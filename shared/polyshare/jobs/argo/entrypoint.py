@@ -28,9 +28,9 @@ from polyshare.jobs.argo.sandbox import ClusterSandbox
 from polyshare.jobs.job import Job
 from polyshare.jobs.remote import Remote
 from polyshare.jobs.reporter import Reporter
-from polyshare.sandbox import scratch
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared, ignore_log
+from polyshare.sandbox.supervision import scratch
 
 END, REPEAT = 3, 75  # exit statuses; 75 is EX_TEMPFAIL of sysexits.h
 BUILDER = "urn:polyshare:runner:argo:1"

@@ -16,8 +16,8 @@ from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object
 from polyshare.jobs.argo.pod import OFFLINE, RUN
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.log import Log
 from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log
+from polyshare.sandbox.supervision.log import Log
 
 _POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's duration
 _CREATION = 180.0  # seconds within which the Job must exist

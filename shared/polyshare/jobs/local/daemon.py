@@ -27,11 +27,13 @@ from polyshare.jobs.local.schedule import Grant, Schedule
 from polyshare.jobs.local.spool import Entry, make_spool, read_entries
 from polyshare.jobs.sizing import Capacity
 from polyshare.jobs.steps import Place, give_up, perform
-from polyshare.sandbox import container, cuda, environment, machine, scratch
+from polyshare.sandbox import cuda, environment, machine
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.gpus import Card, cards, gpus
-from polyshare.sandbox.processes import die_with
+from polyshare.sandbox.isolation import container
 from polyshare.sandbox.run import Sandbox
+from polyshare.sandbox.supervision import scratch
+from polyshare.sandbox.supervision.processes import die_with
 
 if TYPE_CHECKING:
     from multiprocessing.context import ForkProcess

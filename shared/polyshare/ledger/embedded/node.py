@@ -114,7 +114,7 @@ def start(
 
 def isolation() -> list[str]:
     """The command prefix for a network namespace of its own; empty if the machine refuses namespaces."""
-    from polyshare.sandbox.bubblewrap import find
+    from polyshare.sandbox.isolation.bubblewrap import find
 
     bubblewrap = find()
     if bubblewrap is None:

@@ -56,7 +56,7 @@ def check_published(settings: Settings, pinned: str) -> None:
 @functools.cache  # only what passes: an image that was missing is looked for again
 def _check_image(pinned: str, prefix: str, registries: str) -> None:
     from polyshare.jobs.argo.images import EnvironmentImage
-    from polyshare.sandbox.registry import is_missing
+    from polyshare.sandbox.image_tags import is_missing
 
     image = EnvironmentImage.of(pinned, prefix)
     if is_missing(str(image), registries.split(","), _REGISTRY_SECONDS):

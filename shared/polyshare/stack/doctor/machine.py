@@ -113,9 +113,9 @@ def _programs(layout: Layout) -> Iterator[Finding]:
 
 def _sandbox(layout: Layout) -> Iterator[Finding]:
     from polyshare.ledger.embedded.node import isolation
-    from polyshare.sandbox import bubblewrap, container
     from polyshare.sandbox.choose import choose
-    from polyshare.sandbox.remedy import remedy
+    from polyshare.sandbox.isolation import bubblewrap, container
+    from polyshare.sandbox.isolation.remedy import remedy
 
     mend = remedy(installed=bubblewrap.find() is not None)
     try:

@@ -24,7 +24,7 @@ from polyshare.operations.governance.erasure import (
 )
 from polyshare.operations.inbox.history import is_ingested_again
 from polyshare.ports import Bucket
-from polyshare.sandbox import scratch
+from polyshare.sandbox.supervision import scratch
 from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.layout import Layout

@@ -17,12 +17,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Unavailable
-from polyshare.sandbox import machine, scratch
+from polyshare.sandbox import machine
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.log import Log, enlarge_pipe
-from polyshare.sandbox.pace import Pace
-from polyshare.sandbox.processes import Sample, Sampler, shared_memory
 from polyshare.sandbox.run import Finished, Verdict
+from polyshare.sandbox.supervision import scratch
+from polyshare.sandbox.supervision.log import Log, enlarge_pipe
+from polyshare.sandbox.supervision.pace import Pace
+from polyshare.sandbox.supervision.processes import Sample, Sampler, shared_memory
 
 _TICK = 0.1  # seconds between cheap checks; see Pace for the others
 _GRACE = 20.0  # seconds for killing all processes

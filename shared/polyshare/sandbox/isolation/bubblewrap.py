@@ -20,13 +20,14 @@ from pathlib import Path
 from typing import Literal
 
 from polyshare.errors import PolyshareError, Unavailable
-from polyshare.sandbox import host, scratch, seccomp
-from polyshare.sandbox.cgroup import Cgroup
-from polyshare.sandbox.remedy import remedy
+from polyshare.sandbox.isolation import host, seccomp
+from polyshare.sandbox.isolation.remedy import remedy
+from polyshare.sandbox.isolation.trial import try_out
+from polyshare.sandbox.isolation.uids import hand_over, nobodys_uid
 from polyshare.sandbox.run import HOME, Finished, Mount, Overloaded, Run, ignore_log, never
-from polyshare.sandbox.supervise import Watched, readable, supervise
-from polyshare.sandbox.trial import try_out
-from polyshare.sandbox.uids import hand_over, nobodys_uid
+from polyshare.sandbox.supervision import scratch
+from polyshare.sandbox.supervision.cgroup import Cgroup
+from polyshare.sandbox.supervision.supervise import Watched, readable, supervise
 
 Mode = Literal["root", "user"]
 _NONE = "no sandbox for Python environments works on this machine, so nothing is run"

@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 from polyshare.errors import Unavailable
-from polyshare.sandbox.host import python_mounts
+from polyshare.sandbox.isolation.host import python_mounts
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Overloaded, Prepared, Run, Sandbox
 

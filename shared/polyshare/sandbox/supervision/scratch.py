@@ -12,9 +12,9 @@ from pathlib import Path
 
 from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.pace import Pace
-from polyshare.sandbox.processes import unlinked
 from polyshare.sandbox.run import Verdict
+from polyshare.sandbox.supervision.pace import Pace
+from polyshare.sandbox.supervision.processes import unlinked
 
 MAX_DEPTH = 64  # of nested folders; each level needs a file descriptor
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC | os.O_NONBLOCK

@@ -20,11 +20,13 @@ from functools import cache
 from pathlib import Path
 
 from polyshare.errors import NotFound, TooLarge, Unavailable
-from polyshare.sandbox import gpus, host, scratch
+from polyshare.sandbox import gpus
+from polyshare.sandbox.isolation import host
+from polyshare.sandbox.isolation.uids import hand_over, nobodys_uid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_PROGRAM, Finished, Mount, Overloaded, Prepared, Run, ignore_log, never
-from polyshare.sandbox.supervise import Watched, supervise
-from polyshare.sandbox.uids import hand_over, nobodys_uid
+from polyshare.sandbox.supervision import scratch
+from polyshare.sandbox.supervision.supervise import Watched, supervise
 
 LABEL = "polyshare.job"
 _JOB_LABEL = "polyshare.job.id"

@@ -12,7 +12,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from polyshare.errors import Misconfigured, NotFound, Unavailable
-from polyshare.sandbox import environment, registry
+from polyshare.sandbox import environment, image_tags
 
 DIGEST = "sha256:" + "ab" * 32
 BASIC = "Basic bWU6czNjcmV0"  # me:s3cret
@@ -74,14 +74,14 @@ def test_tag_is_pinned_by_manifest_digest(host: str) -> None:
 
 
 def test_anonymous_token_is_requested_if_the_registry_needs_one(host: str) -> None:
-    assert registry.resolve(f"{host}/guarded/trainer:1.0", [f"http://{host}"]) == DIGEST
+    assert image_tags.resolve(f"{host}/guarded/trainer:1.0", [f"http://{host}"]) == DIGEST
 
 
 @pytest.mark.parametrize("repository", ["basic", "private"])
 def test_a_private_image_needs_its_registrys_credentials(host, repository, tmp_path, monkeypatch):
     def resolve(auths):
         (tmp_path / "config.json").write_text(json.dumps({"auths": auths}))
-        return registry.resolve(f"{host}/{repository}/trainer:1.0", [f"http://{host}"])
+        return image_tags.resolve(f"{host}/{repository}/trainer:1.0", [f"http://{host}"])
 
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
     assert resolve({host: {"auth": BASIC.split()[1]}}) == DIGEST
@@ -97,26 +97,26 @@ def test_a_private_image_needs_its_registrys_credentials(host, repository, tmp_p
 def test_malicious_auth_challenge_is_parsed_quickly(host: str) -> None:
     started = time.process_time()
     with pytest.raises(NotFound):
-        registry.resolve(f"{host}/hostile/trainer:1.0", [f"http://{host}"])
+        image_tags.resolve(f"{host}/hostile/trainer:1.0", [f"http://{host}"])
     assert time.process_time() - started < 2, "parsing the challenge is slow"
 
 
 def test_slow_registry_does_not_block_a_thread(host: str) -> None:
     with pytest.raises(Unavailable, match="does not answer"):
-        registry.resolve(f"{host}/slow/trainer:1.0", [f"http://{host}"], seconds=0.5)
+        image_tags.resolve(f"{host}/slow/trainer:1.0", [f"http://{host}"], seconds=0.5)
 
 
 def test_missing_tags_and_broken_registries_raise_different_errors(host: str) -> None:
     with pytest.raises(NotFound, match="push it, or name it by digest"):
-        registry.resolve(f"{host}/open/trainer:2.0", [f"http://{host}"])
+        image_tags.resolve(f"{host}/open/trainer:2.0", [f"http://{host}"])
     with pytest.raises(Unavailable, match="answered 500"):
-        registry.resolve(f"{host}/open/trainer:broken", [f"http://{host}"])
+        image_tags.resolve(f"{host}/open/trainer:broken", [f"http://{host}"])
 
 
 def test_image_names_get_the_usual_defaults() -> None:
-    assert registry._split("python") == ("registry-1.docker.io", "library/python", "latest")
+    assert image_tags._split("python") == ("registry-1.docker.io", "library/python", "latest")
     for hub in ("docker.io", "index.docker.io", "registry-1.docker.io"):
-        assert registry._split(f"{hub}/python:3") == ("registry-1.docker.io", "library/python", "3")
-    assert registry._split("org/x:2") == ("registry-1.docker.io", "org/x", "2")
-    assert registry._split("quay.io/org/x") == ("quay.io", "org/x", "latest")
-    assert registry._split("localhost:5000/x:2") == ("localhost:5000", "x", "2")
+        assert image_tags._split(f"{hub}/python:3") == ("registry-1.docker.io", "library/python", "3")
+    assert image_tags._split("org/x:2") == ("registry-1.docker.io", "org/x", "2")
+    assert image_tags._split("quay.io/org/x") == ("quay.io", "org/x", "latest")
+    assert image_tags._split("localhost:5000/x:2") == ("localhost:5000", "x", "2")

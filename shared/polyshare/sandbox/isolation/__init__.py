@@ -1,0 +1,1 @@
+"""The sandboxes themselves: bubblewrap and container engines."""

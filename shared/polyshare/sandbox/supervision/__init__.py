@@ -1,0 +1,1 @@
+"""Measures a running job, and enforces its limits."""
