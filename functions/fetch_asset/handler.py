@@ -1,12 +1,12 @@
 """fetch_asset: an asset's document, which verifies it, and its files: singly, as an archive, or by signed URLs."""
 
 from polyshare import api
+from polyshare.disk import tar
 from polyshare.domain.assets import Kind, check_name
 from polyshare.errors import Conflict
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign
-from polyshare.transport import tar
 from polyshare.web.downloads import file, proven
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Content, Route

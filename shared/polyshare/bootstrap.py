@@ -11,9 +11,9 @@ from functools import cache
 from typing import TYPE_CHECKING
 
 from polyshare.context import Ports
+from polyshare.disk.private_files import read_secret
 from polyshare.errors import Misconfigured
 from polyshare.ports import Bus, Inbox, Ledger, Store
-from polyshare.private_files import read_secret
 from polyshare.settings import Settings
 from polyshare.telemetry import logs
 from polyshare.web.auth import Authenticator, Issuer

@@ -7,10 +7,10 @@ import os
 import sys
 from pathlib import Path
 
-from polyshare.transport.folder import hash_sources, manifest_of
-from polyshare.transport.hashing import sha256_files
-from polyshare.transport.progress import Silent, with_progress
-from polyshare.transport.scan import scan
+from polyshare.disk.folder import hash_sources, manifest_of
+from polyshare.disk.hashing import sha256_files
+from polyshare.disk.progress import Silent, with_progress
+from polyshare.disk.scan import scan
 
 if sys.argv[1] == "--verify":
     files = [file for _, file in scan(Path(sys.argv[2]))[0]]

@@ -20,8 +20,8 @@ from pathlib import Path
 import psutil
 import sqlalchemy as sa
 
-from polyshare.transport.folder import hash_sources, manifest_of
-from polyshare.transport.progress import Silent
+from polyshare.disk.folder import hash_sources, manifest_of
+from polyshare.disk.progress import Silent
 from tests.bench.measure import Cost, Row, cost, median, python, row
 from tests.bench.register import mlflow_server
 from tests.bench.stack import Stack, s3_client, stack

@@ -9,6 +9,7 @@ import threading
 
 import pytest
 
+from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict
 from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.proofs.notes import VerifierKey
@@ -16,7 +17,6 @@ from polyshare.operations.recovery.check import Checked
 from polyshare.stack.backup.folder import locked
 from polyshare.stack.backup.inspect import inspect, open_backup
 from polyshare.stack.backup.journal import read_entries
-from polyshare.transport.progress import Silent
 from tests.support.machine import Machine, wait_until
 
 pytestmark = pytest.mark.slow

@@ -13,9 +13,9 @@ import pytest
 
 from polyshare import Client
 from polyshare.client import Profile
+from polyshare.disk.progress import Silent
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Conflict, Invalid
-from polyshare.transport.progress import Silent
 from tests.support.machine import Machine
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]

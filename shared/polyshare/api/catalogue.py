@@ -8,8 +8,8 @@ from msgspec import Meta, Struct
 
 from polyshare.api.common import Address, Hex32, Id, Name, Shown, Time, Version
 from polyshare.domain.metadata import Field, Metadata, check_fields, verify_field
+from polyshare.domain.notebook_tables import table
 from polyshare.errors import Invalid
-from polyshare.html_tables import table
 
 
 class Listed(Shown, kw_only=True):

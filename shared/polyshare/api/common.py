@@ -10,8 +10,8 @@ from msgspec import Meta, Struct
 
 from polyshare.domain import decoding
 from polyshare.domain.documents import json_problem, utf8
+from polyshare.domain.notebook_tables import table
 from polyshare.errors import Invalid, TooLarge
-from polyshare.html_tables import table
 
 _END = r"$(?!\n)"  # in Python, $ also matches before a final newline
 Hex32 = Annotated[str, Meta(pattern="^[0-9a-f]{64}" + _END)]

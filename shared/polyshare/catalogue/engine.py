@@ -10,8 +10,8 @@ import msgspec
 import sqlalchemy as sa
 from sqlalchemy.pool import PoolProxiedConnection
 
+from polyshare.disk.private_files import read_secret
 from polyshare.domain import decoding
-from polyshare.private_files import read_secret
 
 _PURPOSE = "polyshare_purpose"  # key in Connection.info
 _STATEMENT_SECONDS = 30

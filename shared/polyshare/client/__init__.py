@@ -14,7 +14,7 @@ from polyshare.client.methods.governance import Governance
 from polyshare.client.methods.translation import Translation
 from polyshare.client.methods.webhooks import Subscriptions
 from polyshare.client.profile import Profile as Profile
-from polyshare.transport.progress import Progress as Progress
+from polyshare.disk.progress import Progress as Progress
 
 
 class Client(Translation, Governance, Credentials, Subscriptions):

@@ -7,14 +7,14 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, Registered
+from polyshare.disk.folder import Source
+from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
 from polyshare.domain.inheritance import Fields
 from polyshare.domain.manifest import content_root
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.errors import Invalid, NotFound, PolyshareError
-from polyshare.transport.folder import Source
-from polyshare.transport.progress import Progress
 from polyshare.verify.document import content_of
 
 if TYPE_CHECKING:

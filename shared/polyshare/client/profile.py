@@ -11,8 +11,8 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from polyshare.disk.private_files import is_shared, write_private
 from polyshare.errors import Misconfigured
-from polyshare.private_files import is_shared, write_private
 
 if TYPE_CHECKING:
     from polyshare.ports import TrustRoot

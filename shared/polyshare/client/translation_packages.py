@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, Environment
 from polyshare.client.packages import register_packages
+from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, Visibility
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
@@ -15,7 +16,6 @@ from polyshare.jobs import requirements
 from polyshare.jobs.channels import PACKAGES
 from polyshare.pickles import versions
 from polyshare.translation import excerpts, translators
-from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
     from polyshare.client.methods.registration import Registration

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from polyshare.api import Repeated
+from polyshare.disk.hashing import hash_file
 from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid, Mismatch
 from polyshare.hardware.providers import Target
@@ -24,7 +25,6 @@ from polyshare.sandbox.limits import Limits
 from polyshare.translation import agreement, certificate
 from polyshare.translation.runs import DATA
 from polyshare.translation.translators import GATE
-from polyshare.transport.hashing import hash_file
 
 _MEASURED = ("scale", "by_origin", "cast", "has_classes")  # an output's measures; its other fields describe it
 _FILES = ("inputs.npz", "answers.npz", "plan.json", "errors.json")

@@ -6,10 +6,10 @@ from dataclasses import asdict
 from pathlib import Path
 
 from polyshare.api import ConformedInputs, ConformedOutput, Hardware, Statement
+from polyshare.disk.hashing import hash_file
 from polyshare.hardware.conform import Conformance
 from polyshare.hardware.providers import Target
 from polyshare.sandbox.environment import resolve
-from polyshare.transport.hashing import hash_file
 
 
 def statement_of(found: Conformance, folder: Path, target: Target) -> Statement:

@@ -13,6 +13,8 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any
 
+from polyshare.disk import packs, tar
+from polyshare.disk.hashing import hash_file
 from polyshare.domain.hashing import Hashed, digest_bytes, part_count
 from polyshare.domain.listing import Dropped, Listed, read, write
 from polyshare.domain.manifest import LIST, Entry
@@ -20,8 +22,6 @@ from polyshare.errors import Mismatch, Unavailable
 from polyshare.jobs.outputs import output_of
 from polyshare.jobs.remote import Remote, Signed
 from polyshare.jobs.transfer import Part, batches, each, input_urls, parts_of, publish
-from polyshare.transport import packs, tar
-from polyshare.transport.hashing import hash_file
 
 CHANNEL = "inbox"
 

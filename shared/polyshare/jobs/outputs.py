@@ -15,9 +15,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from polyshare.disk.hashing import hash_files
 from polyshare.domain.manifest import Entry, Manifest, check_path
 from polyshare.errors import Invalid
-from polyshare.transport.hashing import hash_files
 
 MOST_FILES = 10_000
 DEEPEST = 16  # folders

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from polyshare.disk.private_files import sync
 from polyshare.errors import Conflict, Misconfigured
-from polyshare.private_files import sync
 from polyshare.stack.layout import Layout, read_json, write_json
 
 FORMAT = 4  # the format that this release writes

@@ -7,7 +7,7 @@ import json
 import secrets
 from pathlib import Path
 
-from polyshare.private_files import write_private
+from polyshare.disk.private_files import write_private
 from polyshare.stack.layout import Layout
 
 _WEED_KEYS = ("weed_write", "weed_read", "weed_filer_write", "weed_filer_read")

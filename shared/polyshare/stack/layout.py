@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from polyshare.private_files import write_private
+from polyshare.disk.private_files import write_private
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,8 +18,8 @@ from urllib.parse import quote, urlencode
 import sqlalchemy as sa
 
 from polyshare.catalogue.migrate import check, upgrade
+from polyshare.disk.private_files import read_secret, sync
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.private_files import read_secret, sync
 from polyshare.stack.formats import FORMAT, check_format, format_of, write_format
 from polyshare.stack.layout import Layout
 

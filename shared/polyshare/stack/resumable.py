@@ -11,9 +11,9 @@ from pathlib import Path
 
 import msgspec
 
+from polyshare.disk.private_files import write_private
 from polyshare.domain import decoding
 from polyshare.operations.recovery.check import Checked
-from polyshare.private_files import write_private
 
 _SAVE_SECONDS = 1.0
 

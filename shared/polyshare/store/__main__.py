@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 import sys
 
+from polyshare.disk.private_files import read_secret
 from polyshare.errors import PolyshareError
-from polyshare.private_files import read_secret
 
 
 def main(arguments: list[str]) -> int:

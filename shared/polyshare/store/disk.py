@@ -8,8 +8,8 @@ import threading
 import time
 from contextlib import suppress
 
+from polyshare.disk.private_files import sync
 from polyshare.errors import Unavailable
-from polyshare.private_files import sync
 
 _COARSE = 1.0  # seconds by which a file's time can lag behind
 _SECONDS = 60.0  # a sync can write gigabytes

@@ -9,7 +9,7 @@ import msgspec
 import rfc8785
 
 from polyshare.domain import decoding
-from polyshare.html_tables import table
+from polyshare.domain.notebook_tables import table
 from polyshare.translation.agreement import Answered, Bound, Loss, Output, Tolerance, Verdict
 
 # The limits that every certificate states. docs/agreement.md explains them.

@@ -9,10 +9,10 @@ from typing import Any, Literal
 
 import msgspec
 
+from polyshare.disk.hashing import hash_file
 from polyshare.domain import decoding
 from polyshare.translation import agreement, certificate, translators
 from polyshare.translation.options import Options
-from polyshare.transport.hashing import hash_file
 
 _HINTS = ("range", "between", "categories", "columns", "text")  # of an input, for generating rows
 

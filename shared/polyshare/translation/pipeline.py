@@ -15,6 +15,7 @@ from typing import TypeVar
 
 import msgspec
 
+from polyshare.disk.hashing import hash_file
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
@@ -23,7 +24,6 @@ from polyshare.translation.options import Options
 from polyshare.translation.recognition import content, pretrained
 from polyshare.translation.runs import DATA, MAX_JSON, Execute, Runs, Stopped, TranslationFailed
 from polyshare.translation.session import Session
-from polyshare.transport.hashing import hash_file
 
 __all__ = ["Options", "Translated", "TranslationFailed", "translate"]
 

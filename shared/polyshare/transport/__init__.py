@@ -1,1 +1,1 @@
-"""HTTP connections and file transfers."""
+"""HTTP connections, and transfers of files over them."""

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
+from polyshare.disk.progress import Progress
 from polyshare.errors import Unavailable
-from polyshare.transport.progress import Progress
 
 _MAX_BYTES = 100_000_000
 

@@ -17,10 +17,10 @@ from typing import BinaryIO
 
 import httpx
 
+from polyshare.disk.hashing import OnBytes
 from polyshare.domain.hashing import Digest, part_range
 from polyshare.errors import Mismatch, Unavailable
 from polyshare.transport.connections import Connections, body_of
-from polyshare.transport.hashing import OnBytes
 
 ATTEMPTS = 7  # their pauses last half a minute: the embedded store is down during a purge
 SLOWEST = 8 * 1024  # bytes a second

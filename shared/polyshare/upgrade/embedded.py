@@ -7,13 +7,13 @@ import shutil
 from pathlib import Path
 
 from polyshare.bootstrap import open_store
+from polyshare.disk.private_files import sync, write_private
 from polyshare.errors import Invalid, Misconfigured, Unavailable
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import load_key
 from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Rpc
-from polyshare.private_files import sync, write_private
 from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded.parts import Stack, hold

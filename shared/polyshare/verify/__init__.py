@@ -42,7 +42,7 @@ from polyshare.verify.steps import Steps
 
 if TYPE_CHECKING:
     from polyshare.client import Profile
-    from polyshare.transport.progress import Progress
+    from polyshare.disk.progress import Progress
 
 Found = LocalFiles  # its name in 298dfcf
 _WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")

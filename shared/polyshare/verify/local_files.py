@@ -10,12 +10,12 @@ from pathlib import Path
 import msgspec
 
 from polyshare.api import AssetDocument
+from polyshare.disk.hashing import hash_files, sha256_files
+from polyshare.disk.progress import Progress, Silent, with_progress
 from polyshare.domain import decoding
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
-from polyshare.transport.hashing import hash_files, sha256_files
-from polyshare.transport.progress import Progress, Silent, with_progress
 from polyshare.verify.document import (
     DOCUMENT,
     PARTIAL,
@@ -175,7 +175,7 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
 
 def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
-    from polyshare.transport.scan import scan
+    from polyshare.disk.scan import scan
 
     if client is None:
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])

@@ -14,8 +14,8 @@ import msgspec
 from polyshare.api import AssetDocument, RevokedDocument
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.notebook_tables import table
 from polyshare.errors import Invalid
-from polyshare.html_tables import table
 from polyshare.ledger.record import FAILED
 from polyshare.verify.migrated import migration
 

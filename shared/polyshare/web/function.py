@@ -24,6 +24,7 @@ from polyshare import api, events
 from polyshare.bootstrap import is_ending, ports
 from polyshare.catalogue.relay import send_now
 from polyshare.context import Ports
+from polyshare.disk.private_files import read_secret
 from polyshare.domain.assets import ANONYMOUS
 from polyshare.errors import (
     Invalid,
@@ -32,7 +33,6 @@ from polyshare.errors import (
     PolyshareError,
     Unauthenticated,
 )
-from polyshare.private_files import read_secret
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web import pages, reference

@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from polyshare.context import Ports
+from polyshare.disk.private_files import read_secret
 from polyshare.errors import Misconfigured, PolyshareError
-from polyshare.private_files import read_secret
 
 CACHE_SECONDS = 2.0
 _log = logging.getLogger("polyshare")

@@ -11,6 +11,7 @@ import msgspec
 from starlette.requests import Request
 
 from polyshare.context import Ports
+from polyshare.disk.private_files import read_secret
 from polyshare.domain.assets import Caller
 from polyshare.errors import (
     Forbidden,
@@ -20,7 +21,6 @@ from polyshare.errors import (
 )
 from polyshare.operations.governance import tokens
 from polyshare.operations.pages import sessions
-from polyshare.private_files import read_secret
 from polyshare.web.auth import is_secret
 from polyshare.web.route import Route
 from polyshare.web.threads import in_thread

@@ -11,6 +11,7 @@ from pathlib import Path
 import httpx
 import pytest
 
+from polyshare.disk import packs
 from polyshare.domain.listing import Contents, Listing
 from polyshare.domain.manifest import LIST, Manifest, is_pack
 from polyshare.errors import Unavailable
@@ -19,7 +20,6 @@ from polyshare.jobs.record import comparable
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Sandbox
-from polyshare.transport import packs
 from tests.support.job_platform import Platform
 
 CSV = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(60))

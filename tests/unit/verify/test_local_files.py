@@ -12,13 +12,13 @@ import msgspec
 import pytest
 
 from polyshare.api import FileDocument
+from polyshare.disk import folder as folder_module
+from polyshare.disk.progress import Silent
 from polyshare.domain.assets import Kind
 from polyshare.domain.listing import Listing
 from polyshare.domain.manifest import LIST, content_root
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
-from polyshare.transport import folder as folder_module
-from polyshare.transport.progress import Silent
 from polyshare.verify import verify
 from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only
 from polyshare.verify.local_files import identify

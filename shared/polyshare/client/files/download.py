@@ -19,13 +19,13 @@ from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadU
 from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files.cache import Cache
 from polyshare.client.files.transfers import STREAMS, Transfers, batches
+from polyshare.disk.hashing import OnBytes, read_small
+from polyshare.disk.packs import runs
+from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
 from polyshare.domain.listing import Contents, Listed, Listing
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Mismatch, Unavailable
-from polyshare.transport.hashing import OnBytes, read_small
-from polyshare.transport.packs import runs
-from polyshare.transport.progress import Progress
 from polyshare.transport.transfer import Expired, expected_parts, get_part
 from polyshare.verify.document import check_listing, files_of, manifest_of
 

@@ -22,12 +22,12 @@ from polyshare.client.files.lock import locked
 from polyshare.client.files.supply import Supply
 from polyshare.client.files.survey import Found, has, survey
 from polyshare.client.files.update import Update
+from polyshare.disk.hashing import sha256_files
+from polyshare.disk.progress import Progress
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
 from polyshare.ports import TrustRoot
-from polyshare.transport.hashing import sha256_files
-from polyshare.transport.progress import Progress
 from polyshare.verify.document import DOCUMENT, PARTIAL, content_of, files_of, only
 
 

@@ -12,8 +12,8 @@ from contextlib import contextmanager, suppress
 from itertools import count
 from pathlib import Path
 
+from polyshare.disk.progress import Progress
 from polyshare.errors import Conflict
-from polyshare.transport.progress import Progress
 from polyshare.verify.document import LOCK, PARTIAL
 
 _POLL = 0.05  # seconds

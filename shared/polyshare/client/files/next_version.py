@@ -12,12 +12,12 @@ from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.lock import locked
+from polyshare.disk.folder import Source
+from polyshare.disk.progress import Progress
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.manifest import LIST
 from polyshare.domain.selection import Selection, is_hidden
 from polyshare.errors import Conflict, PolyshareError
-from polyshare.transport.folder import Source
-from polyshare.transport.progress import Progress
 from polyshare.verify.document import DOCUMENT, content_of, has_incomplete_files
 
 

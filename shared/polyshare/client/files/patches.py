@@ -8,10 +8,10 @@ from contextlib import suppress
 from functools import cached_property
 
 from polyshare.api import PackPatch, PackRange
+from polyshare.disk import tar
+from polyshare.disk.folder import Source
 from polyshare.domain.listing import Listed
 from polyshare.errors import PolyshareError
-from polyshare.transport import tar
-from polyshare.transport.folder import Source
 
 Previous = Callable[[], tuple[str, Iterator[Listed]]]  # an asset's id and its files; raises if there is none
 

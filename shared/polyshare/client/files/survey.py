@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from polyshare.disk.hashing import sha256_files
+from polyshare.disk.progress import Progress, with_progress
 from polyshare.domain.listing import Listed
-from polyshare.transport.hashing import sha256_files
-from polyshare.transport.progress import Progress, with_progress
 
 Stamp = tuple[int, int, int, int]  # changes when a file is written or replaced
 _ABSENT = errno.ENOENT, errno.ENOTDIR, errno.ELOOP

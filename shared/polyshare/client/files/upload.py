@@ -16,6 +16,8 @@ from polyshare.client.endpoint import Endpoint, read, segment
 from polyshare.client.files import pending
 from polyshare.client.files.patches import Patcher, Previous
 from polyshare.client.files.transfers import STREAMS, Transfers, batches
+from polyshare.disk.folder import Source, check_unchanged
+from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
 from polyshare.errors import (
     Conflict,
@@ -29,8 +31,6 @@ from polyshare.errors import (
     Unavailable,
 )
 from polyshare.transport.connections import Aborted
-from polyshare.transport.folder import Source, check_unchanged
-from polyshare.transport.progress import Progress
 from polyshare.transport.transfer import Expired, put_part
 
 _MAX_URLS = 500  # URLs in one request

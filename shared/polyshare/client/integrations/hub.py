@@ -10,8 +10,8 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
 from polyshare.api import Listed
+from polyshare.disk.progress import Progress
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
-from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
     from huggingface_hub.errors import HfHubHTTPError

@@ -8,8 +8,8 @@ import threading
 import time
 from typing import Any
 
+from polyshare.disk.progress import Progress, Silent
 from polyshare.errors import printable
-from polyshare.transport.progress import Progress, Silent
 
 _MIN_BYTES = 10_000_000  # less takes too short to show
 

@@ -13,11 +13,11 @@ from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
 from polyshare.client.integrations import hub
+from polyshare.disk.hashing import sha256_files
+from polyshare.disk.progress import Progress
 from polyshare.domain.manifest import check_path, is_own
 from polyshare.domain.selection import Selection
 from polyshare.errors import Forbidden, Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
-from polyshare.transport.hashing import sha256_files
-from polyshare.transport.progress import Progress
 
 
 @contextmanager

@@ -15,12 +15,12 @@ from polyshare import api
 from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.queries import Queries
 from polyshare.client.profile import Profile
+from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind
 from polyshare.domain.changes import Changes
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.ports import Log, TrustRoot, Validators
-from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
     from polyshare.client.files.fetch import Fetched
@@ -103,8 +103,8 @@ class Reading(Queries):
         """
         from polyshare.client.files.download import open_listing
         from polyshare.client.files.next_version import Edited
+        from polyshare.disk.folder import hash_sources
         from polyshare.domain.selection import Selection
-        from polyshare.transport.folder import hash_sources
 
         def digests(ref: str) -> dict[str, str]:
             listing = open_listing(self._endpoint, self.checked_document(ref, proven=False))

@@ -13,17 +13,17 @@ from msgspec.json import encode
 from polyshare import api
 from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.reading import Reading
+from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid, Misconfigured
 from polyshare.jobs.channels import PACKAGES
-from polyshare.transport.progress import Progress
 
 if TYPE_CHECKING:
     from polyshare.client.files.next_version import Edited
-    from polyshare.transport.folder import Source
+    from polyshare.disk.folder import Source
 
 
 class Registration(Reading):
@@ -72,7 +72,7 @@ class Registration(Reading):
         from polyshare.client import next_metadata
         from polyshare.client.files.next_version import Edited
         from polyshare.client.integrations import origin
-        from polyshare.transport import folder
+        from polyshare.disk import folder
 
         progress, selection = progress or default_progress(), Selection(include, exclude)
         with origin.local(path, progress, selection) as (found, fields):
@@ -124,8 +124,8 @@ class Registration(Reading):
         from polyshare.client import next_metadata
         from polyshare.client.files.next_version import Edited
         from polyshare.client.integrations import origin
+        from polyshare.disk import folder
         from polyshare.translation.translators import framework_of
-        from polyshare.transport import folder
 
         progress, selection = progress or default_progress(), Selection(include, exclude)
         with origin.local(path, progress, selection, all_formats=all_formats) as (found, fields):
@@ -207,7 +207,7 @@ class Registration(Reading):
         """
         from polyshare.client import next_metadata
         from polyshare.client.packages import training
-        from polyshare.transport import folder
+        from polyshare.disk import folder
 
         progress = progress or default_progress()
         listed = training.find(requirements, source, inputs or {}, progress)
@@ -424,7 +424,7 @@ def _signed(
 def _files(sources: Sequence[Source]) -> list[api.File]:
     if not sources:
         return []
-    from polyshare.transport.folder import manifest_of
+    from polyshare.disk.folder import manifest_of
 
     manifest = manifest_of(sources)
     data: dict[str, bytes] = {}

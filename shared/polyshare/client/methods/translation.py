@@ -10,8 +10,8 @@ from typing import Literal
 from polyshare import api
 from polyshare.client.integrations.notebook import default_progress
 from polyshare.client.methods.registration import Registration
+from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
-from polyshare.transport.progress import Progress
 
 
 class Translation(Registration):

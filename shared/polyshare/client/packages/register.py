@@ -13,12 +13,12 @@ import msgspec
 from polyshare.api import AssetDocument, Environment
 from polyshare.client.packages import wheels
 from polyshare.client.packages.resolve import Resolver, Unresolvable
+from polyshare.disk.folder import hash_sources, manifest_of
+from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Mismatch, NotFound
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.jobs.requirements import Lock
-from polyshare.transport.folder import hash_sources, manifest_of
-from polyshare.transport.progress import Progress, Silent
 
 if TYPE_CHECKING:
     from polyshare.client.methods.registration import Registration

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 from polyshare.api import RegisterModel
 from polyshare.client.packages.register import register_packages
+from polyshare.disk.folder import Source
+from polyshare.disk.hashing import hash_file
+from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Invalid
 from polyshare.jobs import requirements
 from polyshare.jobs.channels import PACKAGES
-from polyshare.transport.folder import Source
-from polyshare.transport.hashing import hash_file
-from polyshare.transport.progress import Progress, Silent
 
 if TYPE_CHECKING:
     from polyshare.client.methods.registration import Registration

@@ -10,13 +10,13 @@ from pathlib import Path
 import msgspec
 
 from polyshare.api import LogProof
+from polyshare.disk.private_files import write_private
 from polyshare.domain import decoding
 from polyshare.domain.tree import check_growth
 from polyshare.errors import Mismatch
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import Checkpoint, VerifierKey, check_checkpoint, signing_log
 from polyshare.ports import TrustRoot
-from polyshare.private_files import write_private
 from polyshare.verify.proof import Rewritten
 
 WAY_FORWARD = "If its operator confirms a restore from a backup, run polyshare trust accept"

@@ -13,10 +13,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from polyshare.disk.private_files import sync
 from polyshare.domain.assets import Action
 from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs.job import Job, RunnerState, RunState
-from polyshare.private_files import sync
 
 _ID = re.compile(r"[A-Za-z0-9-]{1,64}")
 _log = logging.getLogger("polyshare.runner")

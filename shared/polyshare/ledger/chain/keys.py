@@ -7,9 +7,9 @@ import secrets
 from pathlib import Path
 from typing import Protocol
 
+from polyshare.disk.private_files import is_shared, sync, write_private
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured
-from polyshare.private_files import is_shared, sync, write_private
 
 ORDER = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD0364141  # of secp256k1
 

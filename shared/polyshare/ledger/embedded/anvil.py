@@ -5,9 +5,9 @@ from __future__ import annotations
 import platform
 from pathlib import Path
 
+from polyshare.disk.progress import Progress
 from polyshare.errors import Misconfigured
 from polyshare.transport.npm import Package
-from polyshare.transport.progress import Progress
 
 VERSION = "1.7.1"
 # By machine: the package's name, and its SHA-512 as npm's lock files write it ("integrity").

@@ -23,12 +23,12 @@ from http import HTTPStatus
 from pathlib import Path
 
 from polyshare.api import LogProof
+from polyshare.disk.private_files import write_private
 from polyshare.domain.tree import Tree
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
 from polyshare.ports import Log
-from polyshare.private_files import write_private
 
 _WITNESS_SECONDS = 3.0  # for its whole answer
 _SILENT_SECONDS = 10.0  # in which a witness that gave no answer is not asked again

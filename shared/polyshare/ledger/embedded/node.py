@@ -20,12 +20,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
+from polyshare.disk.private_files import sync
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
-from polyshare.private_files import sync
 
 CHAIN_ID = 1337
 GAS_LIMIT = 60_000_000  # of a block

@@ -14,11 +14,11 @@ from collections.abc import Sequence
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
+from polyshare.disk.private_files import write_private
 from polyshare.domain.tree import check_growth
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.embedded.log import read_secret
 from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, signature_line, verifier_key
-from polyshare.private_files import write_private
 
 _LONGEST = 64 * 1024  # bytes of a request
 

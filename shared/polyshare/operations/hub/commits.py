@@ -20,6 +20,8 @@ from polyshare.api import Hex32, Registration, Size, Uploading, decode
 from polyshare.catalogue.assets import Asset, read_asset
 from polyshare.catalogue.tables import assets, multiparts
 from polyshare.context import Ports
+from polyshare.disk import folder
+from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain import inheritance
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
 from polyshare.domain.card import CARD_NAMES, Card
@@ -42,8 +44,6 @@ from polyshare.operations.uploads.checks import in_background
 from polyshare.operations.uploads.parts import start_multiparts
 from polyshare.operations.uploads.session import put_inline
 from polyshare.ports import Bucket
-from polyshare.transport import folder
-from polyshare.transport.packs import LARGEST_FILE
 from polyshare.verify.document import DOCUMENT
 
 _CHECK_SECONDS = 20.0  # in one request; clients repeat it

@@ -15,10 +15,10 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import multiparts
 from polyshare.context import Ports
+from polyshare.disk.private_files import read_secret
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Forbidden, Invalid
 from polyshare.ports import Bucket
-from polyshare.private_files import read_secret
 
 
 def tickets(ports: Ports, key: str, size: int) -> list[str]:

@@ -10,11 +10,11 @@ from tempfile import SpooledTemporaryFile
 
 import msgspec
 
+from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain import decoding
 from polyshare.domain.listing import Dropped
 from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.ports import Inbox, Listed
-from polyshare.transport.packs import LARGEST_FILE
 
 MARKER = "dataset.json"
 SUCCESS = "_SUCCESS"

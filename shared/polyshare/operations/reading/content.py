@@ -10,6 +10,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import files
 from polyshare.context import Ports
+from polyshare.disk import tar
 from polyshare.domain.assets import Caller, Kind, Visibility
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Listed
@@ -19,7 +20,6 @@ from polyshare.operations.access import find_content, note_reader
 from polyshare.operations.reading.fetch_asset import PARTS, locate
 from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket
-from polyshare.transport import tar
 
 _PIECE = 8 * 1024 * 1024  # bytes sent at once
 

@@ -17,6 +17,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
+from polyshare.disk.progress import Progress
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State
 from polyshare.errors import Erased, Invalid
 from polyshare.ledger.record import clone_code, trust_root
@@ -25,7 +26,6 @@ from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.uploads import damage
 from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import AssetState
-from polyshare.transport.progress import Progress
 from polyshare.verify.report import SOURCES, Outcome
 from polyshare.verify.steps import Steps
 

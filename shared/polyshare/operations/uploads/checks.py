@@ -15,13 +15,13 @@ import sqlalchemy as sa
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import multiparts
 from polyshare.context import Ports
+from polyshare.disk import packs
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import LARGEST_PACK, LIST, Manifest, is_pack
 from polyshare.errors import Mismatch, PolyshareError
 from polyshare.operations.uploads.blobs import Stored, is_of_pack, opened_list, prefix
 from polyshare.operations.uploads.parts import completed_keys
 from polyshare.ports import Bucket
-from polyshare.transport import packs
 
 _CHECKERS = ThreadPoolExecutor(8, thread_name_prefix="check")
 _checks: dict[tuple[str, bytes], Future[Any]] = {}  # by upload and blobs, until a request gets the result

@@ -14,6 +14,7 @@ import msgspec
 
 from polyshare.bootstrap import build
 from polyshare.context import Ports
+from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.embedded import node
 from polyshare.operations.recovery.check import Checked, Damage, check
@@ -25,7 +26,6 @@ from polyshare.stack.backup.journal import gaps, read_document, read_entries
 from polyshare.stack.backup.state import FILES
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import read_json
-from polyshare.transport.progress import Progress
 
 LEDGER = "the ledger's copy"  # the subject of a damage that no restore can overcome
 _EFFECTS = {  # of restoring without a file

@@ -14,6 +14,7 @@ from pathlib import Path
 from time import sleep
 
 from polyshare.bootstrap import build
+from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Conflict, Mismatch
 from polyshare.ledger.embedded.log import Standing
@@ -29,7 +30,6 @@ from polyshare.stack.embedded.opened import opened
 from polyshare.stack.embedded.rebuild import rebuild_database
 from polyshare.stack.layout import Layout
 from polyshare.store.inbox import StoreInbox
-from polyshare.transport.progress import Silent
 
 _THREADS = 8
 

@@ -15,11 +15,11 @@ from pathlib import Path
 import msgspec
 
 from polyshare.context import Ports
+from polyshare.disk.private_files import sync, write_private
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.operations.recovery.check import Damage
 from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import Bucket
-from polyshare.private_files import sync, write_private
 from polyshare.stack.backup import guard
 from polyshare.stack.backup.folder import (
     INDEX,

@@ -16,8 +16,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from polyshare.disk.private_files import sync, write_private
 from polyshare.errors import Unavailable
-from polyshare.private_files import sync, write_private
 from polyshare.stack import listening
 from polyshare.stack.layout import Layout
 from polyshare.stack.processes import Supervisor, start_child

@@ -9,8 +9,8 @@ import uuid
 from typing import TYPE_CHECKING
 
 from polyshare import events
+from polyshare.disk.private_files import read_secret
 from polyshare.operations.inbox.sources import completed_by
-from polyshare.private_files import read_secret
 from polyshare.settings import Settings
 from polyshare.web.auth import is_secret
 

@@ -17,7 +17,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from polyshare.private_files import sync, write_private
+from polyshare.disk.private_files import sync, write_private
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.listening import HOST, answers

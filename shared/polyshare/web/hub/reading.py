@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from polyshare import api
+from polyshare.disk.packs import LARGEST_FILE
 from polyshare.errors import Unauthenticated
 from polyshare.operations.access import organisation_of
 from polyshare.operations.hub import repositories
 from polyshare.operations.reading.fetch_asset import note_read, sign
-from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.downloads import ranged
 from polyshare.web.hub.protocol import as_json, as_time, named, tags_of
 from polyshare.web.route import Answer, Call, Content

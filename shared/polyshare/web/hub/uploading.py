@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from urllib.parse import urlencode
 
+from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain.assets import Visibility
 from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
@@ -13,7 +14,6 @@ from polyshare.errors import Invalid
 from polyshare.operations.hub import commits
 from polyshare.operations.hub import parts as hub_parts
 from polyshare.operations.storage.room import check_room
-from polyshare.transport.packs import LARGEST_FILE
 from polyshare.web.hub.gitignore import GitIgnore
 from polyshare.web.hub.protocol import as_json, endpoint, named, url_of, warning
 from polyshare.web.route import Answer, Call, Content

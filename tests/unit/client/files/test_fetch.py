@@ -21,13 +21,13 @@ from polyshare.client import Client
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch
 from polyshare.client.integrations.export import manifest
+from polyshare.disk import packs
+from polyshare.disk.folder import hash_sources, pack
+from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.listing import Listed, Listing
 from polyshare.ledger.record import trust_root_document
-from polyshare.transport import packs
 from polyshare.transport.connections import Connections
-from polyshare.transport.folder import hash_sources, pack
-from polyshare.transport.progress import Silent
 from polyshare.transport.transfer import ATTEMPTS
 from polyshare.verify.document import PARTIAL
 from tests.fakes.ledger import FakeLedger

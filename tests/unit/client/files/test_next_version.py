@@ -7,10 +7,10 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.client.next_metadata import fields_of
+from polyshare.disk import packs
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
-from polyshare.transport import packs
 from tests.support.folders import Meanwhile, read, write
 
 FIELDS = {"licence": "CC-BY-NC-4.0", "description": "teh rows", "rows": 3}

@@ -11,11 +11,11 @@ import pytest
 
 from polyshare import errors
 from polyshare.client import Client
+from polyshare.disk.folder import check_unchanged, hash_sources, split
+from polyshare.disk.progress import Silent
+from polyshare.disk.scan import scan
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.transport.connections import Aborted
-from polyshare.transport.folder import check_unchanged, hash_sources, split
-from polyshare.transport.progress import Silent
-from polyshare.transport.scan import scan
 
 
 class Recorder(Silent):

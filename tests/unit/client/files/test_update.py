@@ -12,9 +12,9 @@ import pytest
 from polyshare.cli import main
 from polyshare.client.files.survey import survey
 from polyshare.client.files.update import Update
+from polyshare.disk import packs
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Mismatch, PolyshareError
-from polyshare.transport import packs
 from tests.support.folders import Meanwhile, read, write
 from tests.support.world import ADMIN, BOB
 

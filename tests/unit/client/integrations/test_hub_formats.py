@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from polyshare.client.integrations import hub
-from polyshare.transport.progress import Silent
+from polyshare.disk.progress import Silent
 
 
 @pytest.mark.parametrize(

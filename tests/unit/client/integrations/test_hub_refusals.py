@@ -10,8 +10,8 @@ import pytest
 from huggingface_hub import HfFileSystem, constants
 
 from polyshare.client.integrations.origin import local
+from polyshare.disk.progress import Silent
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated, Unavailable
-from polyshare.transport.progress import Silent
 from tests.support.http_server import listening
 
 COMMIT, TOKEN = "c" * 40, "hf_reader"

@@ -11,8 +11,8 @@ import pytest
 
 from polyshare import errors
 from polyshare.client.integrations.origin import local
-from polyshare.transport.progress import Silent
-from polyshare.transport.scan import scan
+from polyshare.disk.progress import Silent
+from polyshare.disk.scan import scan
 
 
 def test_a_folder_is_downloaded_for_the_registration() -> None:

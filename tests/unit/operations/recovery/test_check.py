@@ -5,11 +5,11 @@ import sqlalchemy as sa
 
 from polyshare.api import Uploading
 from polyshare.catalogue.tables import assets, files, stages
+from polyshare.disk import folder
+from polyshare.disk.progress import Silent
 from polyshare.operations.recovery.check import Checked, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from polyshare.transport import folder
-from polyshare.transport.progress import Silent
 from tests.support.world import ADMIN, BOB, CAROL, Files, World
 
 LARGE = bytes(range(256)) * 66_000  # two parts

@@ -22,6 +22,9 @@ import sqlalchemy as sa
 from polyshare.api import Registered, Uploading
 from polyshare.catalogue.tables import files
 from polyshare.client.files.patches import Patcher
+from polyshare.disk import folder, packs, tar
+from polyshare.disk.packs import runs
+from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import Digest, digest_bytes, hash_bytes
 from polyshare.domain.listing import Contents, Listed, Listing, member, write
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
@@ -31,9 +34,6 @@ from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration import register
 from polyshare.operations.uploads import checks
 from polyshare.ports import Bucket, Signed
-from polyshare.transport import folder, packs, tar
-from polyshare.transport.packs import runs
-from polyshare.transport.progress import Silent
 from tests.support.world import ALICE, Files, World
 
 SMALL = {f"train/{n:03}/é{n}.txt": f"file {n}".encode() * (n % 7) for n in range(300)} | {"large.bin": bytes(2**20 + 1)}

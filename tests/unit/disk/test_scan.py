@@ -3,10 +3,10 @@
 import pytest
 
 from polyshare.client.integrations.notebook import default_progress
+from polyshare.disk.folder import hash_sources
+from polyshare.disk.scan import scan
 from polyshare.domain.selection import Selection
 from polyshare.errors import Invalid
-from polyshare.transport.folder import hash_sources
-from polyshare.transport.scan import scan
 
 DATA = ["a.csv", "ck/.metadata", "logs/b.csv", "logs/c.txt", "t.zarr/.zgroup", "t.zarr/x/.zarray"]
 HIDDEN = ["._a.csv", ".aws/credentials", ".env", ".git/d.csv", ".git/.zarray", "logs/.env.local", "logs/.labels"]

@@ -11,11 +11,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import TypeVar
 
+from polyshare.disk import tar
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Listed, member
 from polyshare.domain.manifest import LARGEST_PACK, Entry, check_path, leaf, pack_path
 from polyshare.errors import Invalid, Mismatch
-from polyshare.transport import tar
 
 LARGEST_FILE = 1024 * 1024  # larger files are objects of their own
 FEWEST = 100  # small files; fewer are objects of their own

@@ -14,16 +14,16 @@ from threading import Lock
 
 import msgspec
 
+from polyshare.disk import packs, tar
+from polyshare.disk.hashing import hash_file, hash_files, read_small, sha256_files
+from polyshare.disk.progress import Progress, with_progress
+from polyshare.disk.scan import scan
 from polyshare.domain import listing
 from polyshare.domain.hashing import Hashed
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
 from polyshare.domain.selection import Selection, few
 from polyshare.errors import Invalid, Mismatch
-from polyshare.transport import packs, tar
-from polyshare.transport.hashing import hash_file, hash_files, read_small, sha256_files
-from polyshare.transport.progress import Progress, with_progress
-from polyshare.transport.scan import scan
 
 _READING = Lock()  # packs: more threads would mostly wait for each other
 

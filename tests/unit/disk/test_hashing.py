@@ -10,6 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from polyshare.disk import hashing
+from polyshare.disk.hashing import hash_file, hash_files, sha256_files
 from polyshare.domain.hashing import (
     LARGEST_FILE,
     MOST_PARTS,
@@ -23,8 +25,6 @@ from polyshare.domain.hashing import (
 )
 from polyshare.domain.tree import root
 from polyshare.errors import Invalid, Mismatch
-from polyshare.transport import hashing
-from polyshare.transport.hashing import hash_file, hash_files, sha256_files
 
 
 @given(st.integers(min_value=0, max_value=LARGEST_FILE))

@@ -1,0 +1,1 @@
+"""Files on this machine: finding, hashing, packing, and writing secrets."""
