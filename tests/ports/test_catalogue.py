@@ -35,8 +35,8 @@ from polyshare.operations.registration.anchor import anchor
 from polyshare.operations.registration.register import freeze
 from polyshare.operations.rule import readable
 from polyshare.operations.uploads.checks import check_contents
+from polyshare.operations.uploads.lifecycle import collect
 from polyshare.operations.uploads.parts import Wanted, sign_parts
-from polyshare.operations.uploads.session import collect
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
 

@@ -9,7 +9,7 @@ import pytest
 
 from polyshare.catalogue.tables import assets
 from polyshare.errors import Conflict
-from polyshare.operations.uploads.session import drop
+from polyshare.operations.uploads.lifecycle import drop
 from polyshare.ports import Bucket
 from polyshare.store.inbox import StoreInbox
 from polyshare.store.probe import probe

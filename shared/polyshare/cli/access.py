@@ -113,7 +113,7 @@ def _remote(
 def _sign_in(url: str, authority: str) -> dict[str, Any]:
     """Sign in with a browser, here or on another device, if the registry has an issuer for people."""
     from polyshare.client import Client, Profile
-    from polyshare.client.auth import session
+    from polyshare.client.auth import device_flow
 
     def show(page: str, code: str) -> None:
         echo(f"open {page}", err=True)
@@ -125,7 +125,7 @@ def _sign_in(url: str, authority: str) -> dict[str, Any]:
         return {"token": click.prompt("token", hide_input=True, err=True)}
     asked = f"Sign in at {printable(issuer.url)}, and let the registry {url.partition('/{')[0]} act as you there?"
     click.confirm(asked, default=True, abort=True, err=True)
-    return session.sign_in(issuer.url, issuer.client, issuer.scope, show)
+    return device_flow.sign_in(issuer.url, issuer.client, issuer.scope, show)
 
 
 @click.group()
@@ -153,7 +153,7 @@ def create(out: Output, name: str, organisation: str | None, role: str, days: fl
 @_json
 def print_(as_json: bool) -> None:
     """Print your own token, for curl and other HTTP clients. It is renewed first if it is about to expire."""
-    from polyshare.client.auth.session import Session
+    from polyshare.client.auth.device_flow import Session
     from polyshare.client.profile import Profile
 
     if not (own := Session(Profile.read()).token()):

@@ -13,7 +13,7 @@ import httpx
 import msgspec
 
 from polyshare import errors
-from polyshare.client.auth.session import Session
+from polyshare.client.auth.device_flow import Session
 from polyshare.client.profile import Profile
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, TooManyRequests, Unavailable

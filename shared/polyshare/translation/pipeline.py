@@ -20,10 +20,10 @@ from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import agreement, certificate, certify, isolated_find, translators, untrusted_files
+from polyshare.translation.dialogue import Session
 from polyshare.translation.options import Options
 from polyshare.translation.recognition import content, pretrained
 from polyshare.translation.runs import DATA, MAX_JSON, Execute, Runs, Stopped, TranslationFailed
-from polyshare.translation.session import Session
 
 __all__ = ["Options", "Translated", "TranslationFailed", "translate"]
 

@@ -14,7 +14,7 @@ from polyshare.errors import Invalid, PolyshareError
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run, never
 from polyshare.translation import certify, translators, untrusted_files
-from polyshare.translation.session import Session
+from polyshare.translation.dialogue import Session
 
 MAX_ONNX = 2**31 - 1  # protobuf's limit
 DATA = "model.onnx.data"  # the external data of a larger model

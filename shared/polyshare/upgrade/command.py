@@ -39,7 +39,7 @@ def upgrade(out: Output, data: str | None, from_database: str | None, from_trust
 
 
 def _cluster(out: Output, database: str, root: Path) -> None:
-    from polyshare.upgrade.registry import upgrade_registry
+    from polyshare.upgrade.fill import upgrade_registry
 
     counts = upgrade_registry(database, read_trust(root), Settings.read(os.environ), out.note)
     out.answer({"upgraded": True, **counts}, lambda: _print(counts, "start the functions with the same settings"))

@@ -20,7 +20,7 @@ from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, format_of, write_format
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.processes import Service, Supervisor
-from polyshare.upgrade.registry import Say, clear_journal, upgrade_registry
+from polyshare.upgrade.fill import Say, clear_journal, upgrade_registry
 
 KEPT = "format-1"
 _DRAFT, _COMPLETE = ".upgrading", ".upgraded"

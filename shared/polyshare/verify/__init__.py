@@ -33,8 +33,8 @@ from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.document import content_of
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
+from polyshare.verify.lookup import Registry
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
-from polyshare.verify.registry import Registry
 from polyshare.verify.report import Check as Check
 from polyshare.verify.report import Outcome as Outcome
 from polyshare.verify.report import Report as Report

@@ -27,8 +27,8 @@ from polyshare.verify.document import (
     refuse_duplicate_keys,
     sealed_count,
 )
+from polyshare.verify.lookup import Registry
 from polyshare.verify.migrated import current_document, read_former
-from polyshare.verify.registry import Registry
 from polyshare.verify.report import Check, Outcome
 
 _MAX_ASSETS = 50  # with the same content: one page of a search

@@ -14,7 +14,7 @@ from polyshare.domain import decoding
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FIELDS, FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Undecided
-from polyshare.verify.registry import Registry
+from polyshare.verify.lookup import Registry
 
 
 class _Relative(msgspec.Struct):

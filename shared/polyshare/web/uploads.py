@@ -5,7 +5,7 @@ from __future__ import annotations
 from polyshare import api
 from polyshare.operations.registration.register import confirm, uploading
 from polyshare.operations.uploads.earlier_parts import EarlierParts
-from polyshare.operations.uploads.session import sign
+from polyshare.operations.uploads.lifecycle import sign
 from polyshare.web.route import Answer, Call
 
 

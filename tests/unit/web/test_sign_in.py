@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl
 
 import pytest
 
-from polyshare.client.auth.session import sign_in
+from polyshare.client.auth.device_flow import sign_in
 from polyshare.errors import Unauthenticated
 from polyshare.operations.pages import sessions
 from polyshare.operations.pages import sign_in as links

@@ -41,8 +41,8 @@ from polyshare.operations.registration.staging import Staging
 from polyshare.operations.storage.room import check_room
 from polyshare.operations.uploads.blobs import parts_key, prefix
 from polyshare.operations.uploads.checks import in_background
+from polyshare.operations.uploads.lifecycle import put_inline
 from polyshare.operations.uploads.parts import start_multiparts
-from polyshare.operations.uploads.session import put_inline
 from polyshare.ports import Bucket
 from polyshare.verify.document import DOCUMENT
 

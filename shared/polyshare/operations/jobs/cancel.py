@@ -15,7 +15,7 @@ from polyshare.domain.assets import Action, Caller, State
 from polyshare.errors import Conflict
 from polyshare.operations.access import find_to_govern, note
 from polyshare.operations.jobs.results import fail
-from polyshare.operations.uploads.session import drop
+from polyshare.operations.uploads.lifecycle import drop
 
 
 def cancel(ports: Ports, caller: Caller, reference: str) -> str:

@@ -35,7 +35,7 @@ from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.register import acknowledge, freeze, write_files
 from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents
-from polyshare.operations.uploads.session import collect, drop
+from polyshare.operations.uploads.lifecycle import collect, drop
 from polyshare.operations.webhooks.queue import announce
 from polyshare.ports import Bucket, Result
 

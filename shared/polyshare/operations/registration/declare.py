@@ -37,8 +37,8 @@ from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.reserve import redeem
 from polyshare.operations.storage.room import check_declared, check_disk
+from polyshare.operations.uploads.lifecycle import open_upload
 from polyshare.operations.uploads.reuse import reusable
-from polyshare.operations.uploads.session import open_upload
 
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
 

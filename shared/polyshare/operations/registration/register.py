@@ -40,9 +40,9 @@ from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
 from polyshare.operations.uploads.blobs import Stored, prefix
 from polyshare.operations.uploads.checks import check_contents
+from polyshare.operations.uploads.lifecycle import close, collect, missing, put_inline, sign_first
 from polyshare.operations.uploads.repair import repair_with
 from polyshare.operations.uploads.reuse import drop_damaged
-from polyshare.operations.uploads.session import close, collect, missing, put_inline, sign_first
 from polyshare.telemetry.tracing import traceparent
 from polyshare.verify import signature
 

@@ -10,4 +10,4 @@ MLflow loads this package while it is imported itself, so other modules import `
 """
 
 from polyshare.client.integrations.mlflow.artifacts import Artifacts as Artifacts
-from polyshare.client.integrations.mlflow.registry import Registry as Registry
+from polyshare.client.integrations.mlflow.model_registry import Registry as Registry

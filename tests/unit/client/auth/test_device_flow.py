@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from polyshare.cli import main
-from polyshare.client.auth.session import Session
+from polyshare.client.auth.device_flow import Session
 from polyshare.client.profile import Profile, read_profile, save_profile
 from tests.support.http_server import listening
 
