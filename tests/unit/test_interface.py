@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from polyshare.cli.hardware import run
+from polyshare.cli.use.hardware import run
 from polyshare.jobs import environment
 from tests.support.interface import broken, interface, parse
 from tests.support.paths import ROOT, VECTORS

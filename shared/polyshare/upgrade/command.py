@@ -8,14 +8,13 @@ from pathlib import Path
 import click
 
 from polyshare.cli.output import Output, echo, fields, with_json
-from polyshare.cli.trust import read_trust
+from polyshare.cli.stack_options import data_option
+from polyshare.cli.use.trust import read_trust
 from polyshare.settings import Settings
 
 
 @click.command()
-@click.option(
-    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
-)
+@data_option
 @click.option("--from-database", metavar="URL", help="On a cluster: the old database.")
 @click.option(
     "--from-trust-root",

@@ -16,9 +16,9 @@ import pytest
 
 from polyshare.api import Status
 from polyshare.cli import _missing_extra, main, polyshare
-from polyshare.cli.follow import follow_asset
+from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import Output
-from polyshare.cli.register import pairs
+from polyshare.cli.register.add import pairs
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
 from tests.support.paths import ROOT

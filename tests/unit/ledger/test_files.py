@@ -108,7 +108,7 @@ def test_ledger_readers_do_not_import_ethereum_libraries():
     light = ["record", "rpc", "artifacts", "reasons", "embedded.node", "embedded.journal"]
     light += [f"chain.{name}" for name in ("gas", "read", "keys", "writer", "gateway", "kms", "signing")]
     modules = [f"polyshare.ledger.{name}" for name in light] + ["polyshare.operations.registration.anchor"]
-    modules += ["polyshare.verify", "polyshare.client", "polyshare.cli.ledger", "polyshare.stack.embedded.up"]
+    modules += ["polyshare.verify", "polyshare.client", "polyshare.cli.operate.ledger", "polyshare.stack.embedded.up"]
     script = f"import sys, {', '.join(modules)}; print([m for m in sys.modules if m.startswith(('web3', 'eth_'))])"
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True)
     assert done.stdout.strip() == "[]"

@@ -16,7 +16,7 @@ import pytest
 from msgspec.structs import replace as replace_struct
 
 from polyshare import errors
-from polyshare.cli.hardware import _translation_of
+from polyshare.cli.use.hardware import _translation_of
 from polyshare.client import Client
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from polyshare.cli.access import login
+from polyshare.cli.start.access import login
 from polyshare.client import Client
 from polyshare.client.profile import save_profile
 from polyshare.domain.assets import Role

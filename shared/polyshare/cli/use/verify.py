@@ -47,7 +47,7 @@ def verify(
 
     Exit code 0: verified; 1: refuted or revoked; 2: something could not be checked.
     """
-    from polyshare.cli.trust import is_first_use, pinned, read_trust
+    from polyshare.cli.use.trust import is_first_use, pinned, read_trust
     from polyshare.errors import Misconfigured
     from polyshare.verify import node_source
     from polyshare.verify import verify as check

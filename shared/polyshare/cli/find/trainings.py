@@ -1,4 +1,4 @@
-"""Logs of jobs, models side by side, and the queue."""
+"""logs and compare."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.cli.output import Output, cut, echo, label, table, when, with_json
+from polyshare.cli.output import Output, cut, echo, label, table, with_json
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -73,33 +73,6 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
         table(["", *names], rows)
 
     out.answer(dict(zip(names, columns, strict=True)), print_text)
-
-
-@click.command()
-@with_json
-def queue(out: Output) -> None:
-    """Show the jobs that run and wait, of all organisations. For admins."""
-    with out.client() as client:
-        found = client.queue()
-
-    def print_text() -> None:
-        rows = [
-            (
-                one.position or "–",
-                one.state,
-                one.action,
-                one.organisation,
-                one.name or "–",
-                one.asset or "–",
-                when(one.since),
-            )
-            for one in found.jobs
-        ]
-        table(["PLACE", "STATE", "JOB", "ORGANISATION", "NAME", "ID", "REGISTERED"], rows)
-        if found.truncated:
-            cut(f"more jobs wait behind these {len(rows):,}")
-
-    out.answer(found, print_text)
 
 
 def _news(client: Client, ref: str) -> Iterator[str]:

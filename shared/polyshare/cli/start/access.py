@@ -10,17 +10,15 @@ from typing import Any
 import click
 
 from polyshare.cli.output import Output, echo, echo_json, style, table, when, with_json
+from polyshare.cli.stack_options import data_option
 from polyshare.errors import Invalid, printable
 
-_data = click.option(
-    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
-)
 _json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 _ROLES = click.Choice(["reader", "publisher", "admin"])
 
 
 @click.command()
-@_data
+@data_option
 @click.option("--user", help="Your user name, on a registry of this machine.  [default: me]")
 @click.option("--organisation", help="Your organisation.  [default: local]")
 @click.option("--role", type=_ROLES, help="Your role in it.  [default: admin]")
@@ -86,7 +84,7 @@ def _remote(
     url: str, token: str | None, organisation: str | None, path: Path, rpc: str | None, trust_root: Path | None
 ) -> dict[str, Any]:
     """A profile of a registry elsewhere. The authority and the ledger that an earlier login pinned stay pinned."""
-    from polyshare.cli.trust import KEPT
+    from polyshare.cli.use.trust import KEPT
     from polyshare.client import Client, Profile
     from polyshare.ledger import record
     from polyshare.stack.layout import read_json
@@ -204,7 +202,7 @@ def web(only_print: bool, as_json: bool) -> None:
 
 @click.command()
 @click.argument("user")
-@_data
+@data_option
 @click.option("--organisation", default="local", show_default=True)
 @click.option("--role", type=_ROLES, default="publisher", show_default=True)
 @click.option("--days", type=click.FloatRange(0, 3650, min_open=True), default=90.0, help="Lifetime of the access.")

@@ -16,7 +16,7 @@ import click
 from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_attest
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
-from polyshare.cli.register import pairs
+from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid

@@ -214,7 +214,7 @@ def add_model(
             **selection,
         )
         if follow:
-            from polyshare.cli.follow import follow_asset
+            from polyshare.cli.find.follow import follow_asset
 
             if not out.as_json:
                 print_registered(registered)

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from polyshare.cli.output import Output, with_json
-from polyshare.cli.register import META, SIGN, UNSET, pairs, print_registered
+from polyshare.cli.register.add import META, SIGN, UNSET, pairs, print_registered
 
 
 @click.command()

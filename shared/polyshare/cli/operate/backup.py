@@ -8,18 +8,15 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, echo, following, style, when, with_json
+from polyshare.cli.stack_options import data_option
 
 if TYPE_CHECKING:
     from polyshare.stack.backup.restore import Restored
 
-_data = click.option(
-    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
-)
-
 
 @click.command()
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
-@_data
+@data_option
 @click.option("--force", is_flag=True, help="Replace the backup of another registry, or a newer state of this one.")
 @click.option("--allow-damaged", is_flag=True, help="Back up a damaged registry, without the files that it lacks.")
 @with_json
@@ -45,7 +42,7 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
 
 @click.command()
 @click.argument("folder", type=click.Path(exists=True, file_okay=False, path_type=Path))
-@_data
+@data_option
 @click.option("--allow-damaged", is_flag=True, help="Restore the intact part of a damaged backup.")
 @with_json
 def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, echo, style, with_json
+from polyshare.cli.stack_options import data_option
 from polyshare.errors import Conflict, Invalid
 
 if TYPE_CHECKING:
@@ -20,9 +21,7 @@ if TYPE_CHECKING:
 
 @click.command()
 @click.argument("backup", required=False, type=click.Path(exists=True, file_okay=False, path_type=Path))
-@click.option(
-    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
-)
+@data_option
 @click.option("--cluster", is_flag=True, help="Check the registry on the cluster of KUBECONFIG.")
 @click.option("--namespace", metavar="NAME", help="Its namespace.  [default: polyshare]")
 @click.option("--restart", is_flag=True, help="Begin anew, instead of continuing an interrupted check.")

@@ -9,10 +9,7 @@ from pathlib import Path
 import click
 
 from polyshare.cli.output import Output, echo, following, table, with_json
-
-_data = click.option(
-    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
-)
+from polyshare.cli.stack_options import data_option
 
 
 @click.group()
@@ -26,7 +23,7 @@ def witness() -> None:
 @witness.command()
 @click.argument("url")
 @click.argument("key")
-@_data
+@data_option
 @with_json
 def add(out: Output, url: str, key: str, data: str | None) -> None:
     """Ask the witness at URL to sign from now on. KEY is its verifier key.
@@ -53,7 +50,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 
 
 @witness.command("list")
-@_data
+@data_option
 @with_json
 def list_(out: Output, data: str | None) -> None:
     """List the witnesses of this registry, and whether each signs its log."""
@@ -73,7 +70,7 @@ def list_(out: Output, data: str | None) -> None:
 
 
 @witness.command("new-log")
-@_data
+@data_option
 @with_json
 def new_log(out: Output, data: str | None) -> None:
     """Replace this registry's log, if witnesses no longer sign it after a restore. Stop the registry first.
@@ -104,7 +101,7 @@ def new_log(out: Output, data: str | None) -> None:
 
 @witness.command()
 @click.argument("url")
-@_data
+@data_option
 @with_json
 def remove(out: Output, url: str, data: str | None) -> None:
     """No longer ask the witness at URL."""

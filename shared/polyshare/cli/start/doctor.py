@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import echo, echo_json, style
+from polyshare.cli.stack_options import data_option
 from polyshare.errors import Invalid
 
 if TYPE_CHECKING:
@@ -23,9 +24,7 @@ _PROBE_IMAGE = "docker.io/library/busybox:1.37"
 
 
 @click.command()
-@click.option(
-    "--data", metavar="DIR", help="The data folder.  [default: $POLYSHARE_DATA, else ~/.local/share/polyshare]"
-)
+@data_option
 @click.option(
     "--cluster",
     is_flag=True,

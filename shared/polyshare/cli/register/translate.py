@@ -6,7 +6,7 @@ from typing import Literal
 
 import click
 
-from polyshare.cli.follow import follow_asset
+from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import Output, fields, following, with_json
 from polyshare.cli.units import duration, size
 from polyshare.errors import Invalid

@@ -89,8 +89,8 @@ def show(out: Output, ref: str, files: bool, kserve: bool) -> None:
     if kserve:
         _print_manifest(out, ref)
         return
-    from polyshare.cli.aliases import current_aliases
     from polyshare.cli.attestations import print_attestations
+    from polyshare.cli.share.aliases import current_aliases
 
     with out.client() as client:
         document = client.document(ref)

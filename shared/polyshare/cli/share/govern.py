@@ -1,4 +1,4 @@
-"""share, unshare, visibility, grants, cancel, audit."""
+"""share, unshare, visibility, grants and audit."""
 
 from __future__ import annotations
 
@@ -57,16 +57,6 @@ def grants(out: Output, ref: str) -> None:
     with out.client() as client:
         found = client.grants(ref)
     out.answer(found, lambda: _print(found))
-
-
-@click.command()
-@click.argument("ref")
-@with_json
-def cancel(out: Output, ref: str) -> None:
-    """Cancel an upload, a training or a translation. Its status says who cancelled it."""
-    with out.client() as client:
-        found = client.cancel(ref)
-    out.answer(found, lambda: echo(f"{style('cancelled', bold=True)} {ref}"))
 
 
 @click.command()

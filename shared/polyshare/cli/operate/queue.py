@@ -1,0 +1,39 @@
+"""queue."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from polyshare.cli.output import Output, cut, table, when, with_json
+
+if TYPE_CHECKING:
+    pass
+
+
+@click.command()
+@with_json
+def queue(out: Output) -> None:
+    """Show the jobs that run and wait, of all organisations. For admins."""
+    with out.client() as client:
+        found = client.queue()
+
+    def print_text() -> None:
+        rows = [
+            (
+                one.position or "–",
+                one.state,
+                one.action,
+                one.organisation,
+                one.name or "–",
+                one.asset or "–",
+                when(one.since),
+            )
+            for one in found.jobs
+        ]
+        table(["PLACE", "STATE", "JOB", "ORGANISATION", "NAME", "ID", "REGISTERED"], rows)
+        if found.truncated:
+            cut(f"more jobs wait behind these {len(rows):,}")
+
+    out.answer(found, print_text)

@@ -1,0 +1,30 @@
+"""rebuild."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from polyshare.cli.output import echo, echo_json
+from polyshare.cli.stack_options import data_option, json_option, reporter
+
+if TYPE_CHECKING:
+    pass
+
+
+@click.command()
+@data_option
+@json_option
+def rebuild(data: str | None, as_json: bool) -> None:
+    """Rebuild the database from the object store and the ledger. Stop the registry first."""
+    from polyshare.stack.embedded.rebuild import rebuild_database
+    from polyshare.stack.layout import Layout
+
+    layout = Layout.find(data)
+    counts = rebuild_database(layout, say=reporter(as_json))
+    if as_json:
+        echo_json(counts)
+    else:
+        echo(", ".join(f"{name}: {count}" for name, count in counts.items()))
+        echo("the database is rebuilt; start the registry with polyshare up")
