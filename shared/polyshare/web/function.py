@@ -20,8 +20,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response, StreamingResponse
 from starlette.routing import compile_path
 
-from polyshare import api, events
-from polyshare.bootstrap import is_ending, ports
+from polyshare import api, bootstrap, events
 from polyshare.catalogue.relay import send_now
 from polyshare.context import Ports
 from polyshare.disk.private_files import read_secret
@@ -100,7 +99,7 @@ class Function:
 
     async def _ready(self, request: Request) -> Response:
         """503 with the names of the missing requirements; the reasons are only logged."""
-        if is_ending():
+        if bootstrap.is_ending():
             return Response("this process is shutting down", 503)
         with logs.about(function=self.name):
             lacking = await in_thread(lambda: self._readiness.lacking(lambda: _ports_of(request)))
@@ -171,30 +170,30 @@ class Function:
     async def _call(
         self, route: Route, request: Request, headers: Mapping[str, str], parameters: Mapping[str, str]
     ) -> Response:
-        world = _ports_of(request)
-        request.state.issuer = bool(world.settings.oidc_client)
+        ports = _ports_of(request)
+        request.state.issuer = bool(ports.settings.oidc_client)
         authorization = headers.get("authorization")
         if authorization is None and self.html:
-            authorization = await session_of(world, pages.cookie(headers, pages.COOKIE))
+            authorization = await session_of(ports, pages.cookie(headers, pages.COOKIE))
         caller, token = ANONYMOUS, ""
         if route.auth == "job":
             token = (authorization or "").removeprefix("Bearer ")
         elif route.auth == "platform":
-            await in_thread(partial(check_notifier, world, headers))
+            await in_thread(partial(check_notifier, ports, headers))
         else:
             if self.basic:
                 authorization = bearer_of_basic(authorization)
-            now = world.clock.now()
-            caller = world.authenticator.known(authorization, now) or await in_thread(
-                lambda: caller_of(world, authorization, now)
+            now = ports.clock.now()
+            caller = ports.authenticator.known(authorization, now) or await in_thread(
+                lambda: caller_of(ports, authorization, now)
             )
             if self.limited:
-                limit_requests(world, request, caller)
+                limit_requests(ports, request, caller)
             if route.auth == "user" and not caller.subject:
                 raise NoToken("this needs a token: run polyshare login")
         request.state.caller = caller
         call = Call(
-            ports=world,
+            ports=ports,
             caller=caller,
             path=parameters,
             query=read_query(request, route, form=self.html),
@@ -219,7 +218,7 @@ class Function:
         if isinstance(answer.body, api.Registered | api.Uploading):
             logs.add(asset=answer.body.id)
         if route.method != "GET":
-            await _send_events(world)
+            await _send_events(ports)
         if isinstance(answer.body, pages.Page | pages.Redirect | pages.File):
             shown: Response = await in_thread(lambda: pages.respond(request, answer.body, answer.status))
             return shown
@@ -235,35 +234,35 @@ class Function:
         400 replaces 404 and 409, which senders would retry.
         """
         idempotency_key(headers)  # events don't use it, but an invalid key is refused everywhere
-        world = _ports_of(request)
-        event = await self._read_event(world, request, headers)
+        ports = _ports_of(request)
+        event = await self._read_event(ports, request, headers)
         assert self.on_event is not None
         log.set_event(event)
         with tracing.within(log.span):
             try:
-                await in_thread(lambda: self.on_event(world, event))  # type: ignore[misc]
+                await in_thread(lambda: self.on_event(ports, event))  # type: ignore[misc]
             except PolyshareError as error:
                 if error.status >= 500:
                     raise
                 raise Invalid(error.message) from error
-            await _send_events(world)
+            await _send_events(ports)
         return Response(status_code=204)
 
-    async def _read_event(self, world: Ports, request: Request, headers: Mapping[str, str]) -> events.Event:
+    async def _read_event(self, ports: Ports, request: Request, headers: Mapping[str, str]) -> events.Event:
         """An event from a sender that has the event token, as a bearer token or for the signature.
 
         On a cluster, a `timed` function accepts other events too, but treats them as timer ticks, whose data are
         only a hint: the cluster's timer and event sources can't sign. Such a function is not public.
         """
         if "authorization" in headers:
-            check_platform(world, headers["authorization"])
+            check_platform(ports, headers["authorization"])
             return events.parse(headers, await read_body(request, events.LARGEST_EVENT))
-        token = read_secret(world.settings.event_token_file, "event_token_file")
+        token = read_secret(ports.settings.event_token_file, "event_token_file")
         body = await read_body(request, events.LARGEST_EVENT)
         try:
             return events.parse(headers, body, token)
         except Unauthenticated:
-            if not (self.timed and world.settings.broker_url):
+            if not (self.timed and ports.settings.broker_url):
                 raise
         tick = events.Event(events.SWEEP_DUE, uuid.uuid4().hex)
         try:
@@ -284,11 +283,11 @@ def _patterns(routes: Sequence[Route]) -> list[tuple[re.Pattern[str], dict[str, 
     return [(re.compile(pattern), methods) for _, _, pattern, methods in sorted(found, key=lambda one: one[:2])]
 
 
-async def _send_events(world: Ports) -> None:
-    if world.settings.background:
-        world.wake()
+async def _send_events(ports: Ports) -> None:
+    if ports.settings.background:
+        ports.wake()
     else:
-        await in_thread(partial(send_now, world))
+        await in_thread(partial(send_now, ports))
 
 
 async def _stream(status: int, content: Content, *, head: bool) -> Response:
@@ -310,7 +309,7 @@ async def _stream(status: int, content: Content, *, head: bool) -> Response:
 def _ports_of(request: Request) -> Ports:
     """The application's own ports, if set (by tests); otherwise those of this process."""
     own: Ports | None = getattr(request.app.state, "ports", None)
-    return own or ports()
+    return own or bootstrap.ports()
 
 
 def _telemetry_of(request: Request) -> Telemetry:

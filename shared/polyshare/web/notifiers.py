@@ -14,17 +14,17 @@ from polyshare.web.auth import Authenticator, Issuer, bearer_of_basic
 from polyshare.web.request import check_platform
 
 
-def check_notifier(world: Ports, headers: Mapping[str, str]) -> None:
+def check_notifier(ports: Ports, headers: Mapping[str, str]) -> None:
     """Accept the event token, or Google's token for `pubsub_account`. Raises Unauthenticated or Unavailable."""
     if is_validation(headers):  # its answer only repeats a code, so the subscription doesn't depend on its headers
         return
     authorization = bearer_of_basic(headers.get("authorization"))
     try:
-        check_platform(world, authorization)
+        check_platform(ports, authorization)
     except Unauthenticated:
         if authorization is None or authorization.count(".") != 2:
             raise
-        _check_google(world, authorization)
+        _check_google(ports, authorization)
 
 
 def is_validation(headers: Mapping[str, str]) -> bool:
@@ -38,15 +38,15 @@ def consent(headers: Mapping[str, str]) -> dict[str, str]:
     return {"webhook-allowed-origin": origin, "webhook-allowed-rate": "*"} if origin else {}
 
 
-def _check_google(world: Ports, authorization: str) -> None:
+def _check_google(ports: Ports, authorization: str) -> None:
     """Anybody can get Google's signature for any audience, so the account decides."""
-    settings = world.settings
+    settings = ports.settings
     if not settings.pubsub_account:
         raise Unauthenticated("notifications need the event token; for Pub/Sub, set POLYSHARE_PUBSUB_ACCOUNT")
     url = function_url(settings.public_url or settings.functions_url, "register_dataset")
     audience = settings.pubsub_audience or f"{url.rstrip('/')}/notifications"
     try:
-        _authenticator(settings.pubsub_issuer, audience).caller(authorization, world.clock.now())
+        _authenticator(settings.pubsub_issuer, audience).caller(authorization, ports.clock.now())
     except Unauthenticated as error:
         raise Unauthenticated(f"this is no current token of {settings.pubsub_issuer} for {audience}") from error
     claims = json.loads(base64.urlsafe_b64decode(authorization.split(".")[1] + "=="))

@@ -19,22 +19,22 @@ class NoToken(Unauthenticated):
     """The token is missing. That is no failed sign-in: some clients send their password only after this answer."""
 
 
-def limit_requests(world: Ports, request: Request, caller: Caller) -> None:
+def limit_requests(ports: Ports, request: Request, caller: Caller) -> None:
     """Count a request for its user, or for its address if it has none. Raises TooManyRequests."""
-    most = world.settings.request_limit
+    most = ports.settings.request_limit
     if not most:
         return
     if caller.subject:
         key, origin = f"user {caller.subject}", "from you"
     else:
-        key, origin = f"address {_address(world, request)}", "without a token from your address"
-    if wait := world.count_request(key, most):
+        key, origin = f"address {_address(ports, request)}", "without a token from your address"
+    if wait := ports.count_request(key, most):
         message = f"more than {most} requests {origin} in {WINDOW_SECONDS} seconds: repeat this one in {wait} s"
         raise TooManyRequests(message, retry_after=wait)
 
 
 @contextmanager
-def limit_failed_sign_ins(world: Ports, request: Request, route: Route) -> Iterator[None]:
+def limit_failed_sign_ins(ports: Ports, request: Request, route: Route) -> Iterator[None]:
     """Count an Unauthenticated for the request's address, and raise TooManyRequests instead above the limit.
 
     Valid credentials always pass, because many people can share an address. A job always gets its 401, because it
@@ -45,17 +45,17 @@ def limit_failed_sign_ins(world: Ports, request: Request, route: Route) -> Itera
     except Unauthenticated as error:
         if isinstance(error, NoToken) or route.auth == "job":
             raise
-        most = world.settings.failed_sign_in_limit
-        if most and (wait := world.count_request(f"sign-in {_address(world, request)}", most)):
+        most = ports.settings.failed_sign_in_limit
+        if most and (wait := ports.count_request(f"sign-in {_address(ports, request)}", most)):
             message = f"more than {most} failed sign-ins from your address in {WINDOW_SECONDS} seconds"
             raise TooManyRequests(f"{message}; {error.message}", retry_after=wait) from error
         raise
 
 
-def _address(world: Ports, request: Request) -> str:
+def _address(ports: Ports, request: Request) -> str:
     """The client's address; of IPv6 its network, since a machine can choose any address in it."""
     address = request.client.host if request.client else ""
-    if forwarded := request.headers.getlist(world.settings.client_address_header):
+    if forwarded := request.headers.getlist(ports.settings.client_address_header):
         address = forwarded[-1].rpartition(",")[2].strip()  # the proxy appends; the client can forge earlier entries
     try:
         version_6 = ipaddress.IPv6Address(address)

@@ -28,20 +28,20 @@ class Readiness:
         self._until = float("-inf")
         self._lacking: list[str] = []
 
-    def lacking(self, ports: Callable[[], Ports]) -> list[str]:
+    def lacking(self, open_ports: Callable[[], Ports]) -> list[str]:
         """The names of missing requirements. The reasons are only logged, since they may contain hosts and paths."""
         with self._lock:
             if time.monotonic() > self._until:
-                found = self._look(ports)
+                found = self._look(open_ports)
                 if found:
                     _log.warning("not ready: %s", "; ".join(f"{name}: {why}" for name, why in found.items()))
                 self._lacking = list(found)
                 self._until = time.monotonic() + CACHE_SECONDS
             return self._lacking
 
-    def _look(self, ports: Callable[[], Ports]) -> dict[str, str]:
+    def _look(self, open_ports: Callable[[], Ports]) -> dict[str, str]:
         try:
-            world = ports()
+            ports = open_ports()
         except PolyshareError as error:
             return {"settings": error.message}
         checks: dict[str, Callable[[Ports], object]] = {"database": _database, "trust_root": _trust_root}
@@ -49,7 +49,7 @@ class Readiness:
         lacking = {}
         for name, check in checks.items():
             try:
-                check(world)
+                check(ports)
             except PolyshareError as error:
                 lacking[name] = error.message
         return lacking

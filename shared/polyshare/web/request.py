@@ -43,22 +43,22 @@ def check_site(method: str, headers: Mapping[str, str]) -> None:
         raise Forbidden("this request comes from another web site: send it from a page of this registry")
 
 
-def caller_of(world: Ports, authorization: str | None, now: float) -> Caller:
+def caller_of(ports: Ports, authorization: str | None, now: float) -> Caller:
     """The caller with this Authorization header. Raises Unauthenticated."""
     _, _, token = (authorization or "").partition(f"Bearer {tokens.PREFIX}")
     if token:
-        return tokens.caller_of(world, tokens.PREFIX + token)
-    return world.authenticator.caller(authorization, now, partial(tokens.follow_creator, world))
+        return tokens.caller_of(ports, tokens.PREFIX + token)
+    return ports.authenticator.caller(authorization, now, partial(tokens.follow_creator, ports))
 
 
-async def session_of(world: Ports, cookie: str) -> str | None:
+async def session_of(ports: Ports, cookie: str) -> str | None:
     """The Authorization header that a session's cookie stands for. Cookies of earlier releases have the token."""
-    token = await in_thread(partial(sessions.token_of, world, cookie)) if cookie.startswith(sessions.PREFIX) else cookie
+    token = await in_thread(partial(sessions.token_of, ports, cookie)) if cookie.startswith(sessions.PREFIX) else cookie
     return f"Bearer {token}" if token else None
 
 
-def check_platform(world: Ports, authorization: str | None) -> None:
-    if not is_secret(authorization, read_secret(world.settings.event_token_file, "event_token_file")):
+def check_platform(ports: Ports, authorization: str | None) -> None:
+    if not is_secret(authorization, read_secret(ports.settings.event_token_file, "event_token_file")):
         raise Unauthenticated("events need the platform's event token")
 
 
