@@ -8,19 +8,21 @@ import itertools
 import json
 from base64 import b64encode
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
-from typing import Any
+from typing import Any, NoReturn
 
 import msgspec
 import sqlalchemy as sa
 
 from polyshare import api
 from polyshare.catalogue import Catalogue, outbox
+from polyshare.catalogue.tables import stages
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller, Role
 from polyshare.domain.hashing import part_count, part_range
-from polyshare.errors import Invalid, PolyshareError, Unauthenticated, Unavailable
+from polyshare.errors import Invalid, NotFound, PolyshareError, Unauthenticated, Unavailable
 from polyshare.events import ROUTES, SWEEP_DUE, Event
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import Bucket, Ledger, Signed, Store
@@ -299,6 +301,14 @@ class World:
         body = {"dataset": dataset, "image": IMAGE, "source": files.listed(), **more}
         return self.register("register_model", "/", body, files, caller, key)
 
+    def declared(self, contents: Mapping[str, bytes], caller: Caller = ALICE) -> api.Uploading:
+        """A private dataset whose files are not uploaded yet."""
+        answer = self.post(
+            "register_dataset", "/", {"files": Files(contents).listed(), "visibility": "private"}, caller
+        )
+        assert isinstance(answer, api.Uploading)
+        return answer
+
     def govern(self, what: str, ref: str, body: Any, caller: Caller = ALICE) -> Any:
         return self.post("govern", f"/{ref}/{what}", body, caller)
 
@@ -349,6 +359,23 @@ class World:
     def row(self, table: sa.Table, key: str) -> sa.Row[Any]:
         with self.catalogue.reading() as connection:
             return connection.execute(sa.select(table).where(table.c.id == key)).one()
+
+    def stages_of(self, asset: str) -> list[str]:
+        return [row.stage for row in self.rows(sa.select(stages).where(stages.c.asset == asset).order_by(stages.c.row))]
+
+    def readers(self, asset: str) -> set[str]:
+        """The subjects among EVERYBODY who can fetch the asset."""
+        found = set()
+        for caller in EVERYBODY:
+            with suppress(NotFound):
+                self.get("fetch_asset", f"/{asset}", caller)
+                found.add(caller.subject)
+        return found
+
+
+def unavailable(*arguments: object, **options: object) -> NoReturn:
+    """Replaces a port's method during an outage."""
+    raise Unavailable("the service does not answer")
 
 
 def rebuilt_on(ports: Ports, catalogue: Catalogue, **changes: Any) -> Ports:

@@ -25,11 +25,6 @@ MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3"}
 
 
 @pytest.fixture
-def world() -> World:
-    return World(seed="attestations")
-
-
-@pytest.fixture
 def model(world: World) -> str:
     digits = world.dataset(name="digits")
     model = world.model(digits.id, name="classifier", translate=False)

@@ -16,11 +16,6 @@ from polyshare.ports import Bucket
 from tests.support.world import ADMIN, World, rebuilt_on
 
 
-@pytest.fixture
-def world() -> World:
-    return World(seed="inbox")
-
-
 def dropped(world: World) -> list[tuple[str, int | None]]:
     rows = world.rows(sa.select(assets).where(assets.c.owner == "inbox:acme").order_by(assets.c.version))
     return [(row.state, row.version) for row in rows]

@@ -18,11 +18,6 @@ ONNX, LIGHTGBM = b"\x08\x08\x3a\x00", b"tree\nversion=v4"
 LATE_BOOSTER = pickle.dumps(["sklearn.pipeline", "word " * 100_000, "xgboost.sklearn"])
 
 
-@pytest.fixture
-def world() -> World:
-    return World()
-
-
 def translator(world: World, model: str, **more: Any) -> str:
     made = world.post("translate", "/", {"model": model, **more})
     return str(world.row(assets, made.id).request["environment"].partition("@")[0].removeprefix("uv:translator-"))

@@ -11,11 +11,6 @@ from polyshare.ports import Bucket
 from tests.support.world import ADMIN, ALICE, World
 
 
-@pytest.fixture
-def world() -> World:
-    return World(seed="names")
-
-
 def version(world: World, reference: str) -> int | None:
     return status(world.ports, ALICE, reference).version
 

@@ -15,11 +15,6 @@ from polyshare.operations.reading.status import status
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, World
 
 
-@pytest.fixture
-def world() -> World:
-    return World("trainings")
-
-
 def files_in(world: World, model: str) -> dict[str, int]:
     (job,) = world.rows(sa.select(jobs).where(jobs.c.asset == model))
     with world.catalogue.reading() as connection:

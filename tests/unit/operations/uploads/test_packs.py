@@ -39,11 +39,6 @@ from tests.support.world import ALICE, Files, World
 SMALL = {f"train/{n:03}/é{n}.txt": f"file {n}".encode() * (n % 7) for n in range(300)} | {"large.bin": bytes(2**20 + 1)}
 
 
-@pytest.fixture
-def world() -> World:
-    return World(seed="packs")
-
-
 class Packed:
     """A folder with these files, as the client registers it."""
 

@@ -1,0 +1,137 @@
+"""Revocation and erasure."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets, metadata, uploads
+from polyshare.errors import (
+    Conflict,
+    Erased,
+    Invalid,
+    Unavailable,
+)
+from polyshare.ledger.record import revocation_digest
+from polyshare.operations.reading.status import status
+from polyshare.ports import Bucket, Signed
+from tests.support.world import ALICE, Files, World, unavailable
+
+
+def test_revocation_is_anchored_and_blocks_use_unless_allowed(world: World) -> None:
+    dataset = world.dataset()
+    world.govern("revoke", dataset.id, {"reason": "mislabelled"})
+    world.settle()
+    row = world.row(assets, dataset.id)
+    held = world.ledger.asset(bytes.fromhex(row.address[2:])).revocation
+    assert held == revocation_digest("mislabelled", int(row.revoked))
+    assert world.govern("revoke", dataset.id, {"reason": "mislabelled"}).id == dataset.id
+    with pytest.raises(Conflict, match="already"):
+        world.govern("revoke", dataset.id, {"reason": "another"})
+    with pytest.raises(Conflict, match="revoked"):
+        world.model(dataset.id)
+    world.model(dataset.id, allow_revoked=True)
+
+
+def test_erasure_deletes_files_not_used_by_other_assets(world: World) -> None:
+    shared, own = b"in both", b"in one"
+    first = world.dataset({"shared": shared, "own": own})
+    second = world.dataset({"shared": shared})
+    world.settle()
+    with pytest.raises(Invalid, match="confirm"):
+        world.govern("erase", first.id, {"confirm": "yes"})
+    world.govern("erase", first.id, {"confirm": first.id})
+    world.settle(sweeps=2)
+    held = [world.store.get(Bucket.BLOBS, item.key) for item in world.store.list(Bucket.BLOBS)]
+    assert held == [shared]
+    url = world.post("fetch_asset", f"/{second.id}/urls", {"paths": ["shared"]}).urls[0]
+    assert world.store.read(Signed(url.url, url.headers)) == (200, shared)
+    with pytest.raises(Erased):
+        world.get("fetch_asset", f"/{first.id}")
+    row = world.row(assets, first.id)
+    assert (row.salt, row.metadata, row.content_root) == (None, None, None)
+    journal = b"".join(world.store.get(Bucket.JOURNAL, i.key) for i in world.store.list(Bucket.JOURNAL, first.id))
+    assert b"salt" not in journal
+    assert world.ledger.asset(bytes.fromhex(row.address[2:])).code
+
+
+def test_database_forgets_file_names_and_reasons_of_erased_assets(world: World) -> None:
+    dataset = world.dataset({"hush.csv": b"1"})
+    model = world.model(dataset.id, parameters={"fail": "hush"}, source={"train.py": b"", "hush.py": b""})
+    world.settle(sweeps=2)
+    for asset in (model.id, dataset.id):
+        world.govern("erase", asset, {"confirm": asset})
+    world.settle(sweeps=1)
+    for table in metadata.sorted_tables:
+        assert "hush" not in repr(world.rows(sa.select(table))), table.name
+
+
+def test_failed_upload_can_be_erased(world: World) -> None:
+    body = {"files": Files({"hush.csv": b"1"}).listed(), "metadata": {"note": "hush"}}
+    upload = world.post("register_dataset", "/", body).id
+    world.govern("cancel", upload, {})
+    world.govern("erase", upload, {"confirm": upload})
+    world.settle(sweeps=2)
+    assert status(world.ports, ALICE, upload).erased
+    assert "hush" not in repr(world.rows(sa.select(assets))) + repr(world.rows(sa.select(uploads)))
+    assert list(world.store.list(Bucket.JOURNAL)) == []
+
+
+def test_late_writes_for_an_erased_asset_are_deleted(world: World) -> None:
+    files = Files({"a": b"1"})
+    late: list[tuple[Any, ...]] = []
+    put = world.store.put
+
+    def put_and_keep(*arguments: Any, **options: Any) -> bool:
+        late.append(arguments)
+        return put(*arguments, **options)
+
+    world.store.put = put_and_keep
+    registered = world.post("register_dataset", "/", {"files": files.listed(inline=True)})
+    world.settle()
+    world.govern("erase", registered.id, {"confirm": registered.id})
+    put(*late[0])  # as if the process had been suspended
+    world.settle(sweeps=2)
+    assert list(world.store.list(Bucket.BLOBS)) != []
+    world.clock.time += 3600
+    world.settle(sweeps=1)
+    assert list(world.store.list(Bucket.BLOBS)) == []
+    assert world.row(assets, registered.id).erase_again is None
+
+
+def test_interrupted_erasure_of_an_asset_without_files_is_finished(world: World) -> None:
+    model = world.model(world.dataset().id, parameters={"fail": "on purpose"})
+    world.settle(sweeps=2)
+    assert world.row(assets, model.id).state == "failed"
+    delete, world.store.delete = world.store.delete, unavailable
+    with pytest.raises(Unavailable):
+        world.govern("erase", model.id, {"confirm": model.id})
+    world.store.delete = delete
+    world.settle(sweeps=1)
+    kept = b"".join(world.store.get(Bucket.JOURNAL, i.key) for i in world.store.list(Bucket.JOURNAL, model.id))
+    assert b"salt" not in kept
+
+
+def test_translation_fails_if_its_model_was_erased_and_the_result_lost(world: World) -> None:
+    model = world.model(world.dataset().id, parameters={"framework": "sklearn"}, translate=False)
+    world.settle(sweeps=2)
+    translation = world.post("translate", "/", {"model": model.id})
+    world.govern("erase", model.id, {"confirm": model.id})
+    with world.catalogue.transaction() as connection:  # the result was not anchored yet and is lost
+        connection.execute(assets.update().where(assets.c.id == model.id).values(result_anchored=None))
+    world.settle(sweeps=2)
+    row = world.row(assets, translation.id)
+    assert row.state == "failed"
+    assert row.erased is not None
+
+
+def test_job_fails_if_its_dataset_was_erased(world: World) -> None:
+    dataset = world.dataset()
+    model = world.model(dataset.id)
+    world.govern("erase", dataset.id, {"confirm": dataset.id})
+    world.settle(sweeps=3)
+    row = world.row(assets, model.id)
+    assert row.state == "failed"
+    assert "erased" in row.reason
