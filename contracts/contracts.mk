@@ -13,7 +13,7 @@ gas: .make/node  ## measure gas; update the snapshot and the table in docs/gas.m
 test-contracts: .make/node  ## test the contracts, with 10,000 runs of each fuzz test and invariant
 	FOUNDRY_PROFILE=test $(MAKE) test-contracts-now
 
-test-contracts-quick: .make/node
+test-contracts-quick: .make/node  ## the same with fewer runs, as in CI
 	FOUNDRY_PROFILE=quick $(MAKE) test-contracts-now
 
 # Tests use the committed bytecode, so first check that it is up to date.

@@ -12,10 +12,20 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        make: # together, all that .ci/run runs without arguments
+          - lint test test-contracts-quick
+          - test-terraform
+          - test-slow TESTS=tests/translation
+          - test-slow TESTS=tests/releases
+          - test-slow TESTS=tests/e2e
+          - test-slow TESTS="--deselect tests/translation --deselect tests/releases --deselect tests/e2e"
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0  # tests/releases runs earlier releases
       - uses: ./.github/actions/runner
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.make }}

@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import subprocess
 import time
 from collections.abc import Iterator
 
 import pytest
-from playwright.sync_api import Page, expect, sync_playwright
+from playwright.sync_api import Browser, Page, expect
 
 from tests.support import keycloak
 from tests.support.machine import Machine, polyshare_command
 
-CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 HAS_KEYCLOAK = keycloak.PROGRAM.exists() or "POLYSHARE_TEST_KEYCLOAK" in os.environ
 pytestmark = [
     pytest.mark.exhaustive,
     pytest.mark.skipif(not HAS_KEYCLOAK, reason="Keycloak is not here: make test-keycloak"),
-    pytest.mark.skipif(CHROMIUM is None, reason="there is no Chromium: install your system's package"),
 ]
 USERS = {"alice": ["ml", *(f"a-department-with-a-long-name-{number}" for number in range(200))], "bob": ["guests"]}
 
@@ -40,9 +37,8 @@ def registry(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
 
 
 @pytest.fixture
-def page() -> Iterator[Page]:
-    with sync_playwright() as playwright, playwright.chromium.launch(executable_path=CHROMIUM) as browser:
-        page = browser.new_page()
+def page(browser: Browser) -> Iterator[Page]:
+    with browser.new_page() as page:
         page.set_default_timeout(90_000)
         yield page
 

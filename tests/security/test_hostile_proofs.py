@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 import json
-import shutil
 from dataclasses import asdict
 from hashlib import sha256
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import sync_playwright
+from playwright.sync_api import Browser
 
 from tests.support.attacks import ATTACKS, attacked, case
 from tests.support.verdicts import FILE, PAGE, in_javascript, judge, verdicts
-
-CHROMIUM = shutil.which("chromium") or shutil.which("google-chrome") or ""
 
 
 def test_verifier_for_browsers_reads_the_list_of_a_packed_dataset() -> None:
@@ -41,33 +38,30 @@ def test_verifier_for_browsers_has_the_same_verdicts(tmp_path: Path) -> None:
         assert answer["exitCode"] or answer["vouched"] == report.vouched
 
 
-def dropped(folder: str, more: dict[str, str]) -> str:
+def dropped(browser: Browser, folder: str, more: dict[str, str]) -> str:
     """What the page shows after a model was dropped on it, in `folder` with `more` files."""
     found = case("log", 1)
     files = {"polyshare.json": json.dumps(found.document), **found.files}
     files = {f"{folder}/{path}": text for path, text in files.items()} | more
     drop = "(files) => take(files.map(([path, text]) => [path, new File([text], 'x')]))"
-    with sync_playwright() as playwright:
-        page = playwright.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox"]).new_page()
+    with browser.new_page() as page:
         page.goto(PAGE.as_uri())
         page.evaluate(drop, [["trust.json", json.dumps(found.trust)]])
         page.evaluate(drop, [list(one) for one in files.items()])
         return page.inner_html("main")
 
 
-@pytest.mark.skipif(not CHROMIUM, reason="there is no chromium")
-def test_page_shows_the_claims_in_a_browser() -> None:
-    shown = dropped("x", {})
+def test_page_shows_the_claims_in_a_browser(browser: Browser) -> None:
+    shown = dropped(browser, "x", {})
     assert "model local/model@1" in shown
     assert shown.count('<tr class="proven">') == 8
     assert '<p id="verdict" class="good">VERIFIED</p>' in shown
     assert "Vouched for by the operator's key alone." in shown
 
 
-@pytest.mark.skipif(not CHROMIUM, reason="there is no chromium")
-def test_page_claims_nothing_of_files_that_it_did_not_check() -> None:
+def test_page_claims_nothing_of_files_that_it_did_not_check(browser: Browser) -> None:
     for folder, other in (("x/licence", "x/model.skops"), ("x", "y/model.skops"), ("x", "x/__proto__")):
-        shown = dropped(folder, {other: "forged"})
+        shown = dropped(browser, folder, {other: "forged"})
         assert '<tr class="proven"><td>✓ proven</td><td>identity</td>' not in shown, (folder, other)
 
 

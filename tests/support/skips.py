@@ -26,7 +26,7 @@ EXPECTED = (  # patterns for the start of a reason
     "OpenVINO's wheels are for x86-64",
     "kserve-storage fails to unpack archives on Python 3.11.3",
     # Programs of the system, which the checkout does not install.
-    "there is no ([Cc]hromium|aws command|argo command)",
+    "there is no (aws|argo) command",
     "no container engine works|no static busybox",
     # The scheduled workflow installs these.
     "litewitness is not built|Azurite is not here|Keycloak is not here",
