@@ -13,8 +13,9 @@ from tests.support.references import anchor
 
 _PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "infra/**/README.md")
 _PAGES = sorted(page for pattern in _PATTERNS for page in ROOT.glob(pattern) if ".terraform" not in page.parts)
-_FOLDERS = ("contracts", "docs", "examples", "functions", "infra", "requirements", "shared", "tests")
+_FOLDERS = ("contracts", "docs", "examples", "functions", "infra", "requirements", "shared", "tests", "tools")
 _EXAMPLES = {"model.py", "tests/vectors/interface/COMMIT.txt"}  # files that the reader creates
+_SHELLS = ("sh", "shell", "bash")
 _BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 
 pytestmark = pytest.mark.parametrize("page", _PAGES, ids=lambda page: str(page.relative_to(ROOT)))
@@ -34,7 +35,7 @@ def test_paths_exist(page: Path) -> None:
     folders = tuple(f"{folder}/" for folder in _FOLDERS)
     paths = {word for word in words if word.startswith(folders) or word.endswith((".py", ".sh", ".sol", ".js"))}
     assert not {path for path in paths - _EXAMPLES if f"/{path.rstrip('/.')}\n" not in _tree()}
-    for module in re.findall(r"python -m ((?:polyshare|tests)[\w.]*)", "\n".join(_code(page))):
+    for module in re.findall(r"python -m ((?:polyshare|tests|tools)[\w.]*)", "\n".join(_code(page))):
         assert re.search(rf"/{module.replace('.', '/')}(/__main__)?\.py\n", _tree()), module
 
 
@@ -61,7 +62,7 @@ def _prose(page: Path) -> str:
 
 def _code(page: Path) -> list[str]:
     """Shell blocks and code spans, with each command on one line."""
-    blocks = [text.replace("\\\n", "") for kind, text in _BLOCK.findall(page.read_text("utf-8")) if kind == "sh"]
+    blocks = [text.replace("\\\n", "") for kind, text in _BLOCK.findall(page.read_text("utf-8")) if kind in _SHELLS]
     return blocks + [span.replace("\n", " ") for span in re.findall(r"`([^`]+)`", _prose(page))]
 
 
