@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gc
 import os
+import shutil
 import signal
 import sys
 from collections.abc import Iterator
@@ -12,6 +14,7 @@ import httpx
 import hypothesis
 import py_ecc  # noqa: F401
 import pytest
+from playwright.sync_api import Browser, sync_playwright
 
 from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
@@ -36,8 +39,29 @@ hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None)
 hypothesis.settings.load_profile("seeded")
 
 
+DATABASES = ["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)]
+
+
 @pytest.fixture(scope="session")
-def stack(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
+def slow() -> None:
+    """A fixture that starts a server, uses a sandbox or installs an environment requests this one.
+
+    Its tests then get the marker `slow`, so `make test` leaves them to `make test-slow`.
+    """
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    if "slow" in item.fixturenames:
+        item.add_marker(pytest.mark.slow)
+
+
+def pytest_collection_finish() -> None:
+    """Keep the garbage collector away from the imported modules: each full collection would take a second."""
+    gc.freeze()
+
+
+@pytest.fixture(scope="session")
+def stack(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
     """A running stack, shared by all tests that do not stop it.
 
     Its erasures don't settle: their purge would stop the store during another test, 20 minutes later. Failed sign-ins
@@ -50,6 +74,19 @@ def stack(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         yield machine
     finally:
         machine.clean()
+
+
+@pytest.fixture(scope="module")
+def browser(slow: None) -> Iterator[Browser]:
+    """The system's Chromium. It ends with each module, because Playwright occupies the thread's event loop."""
+    programs = [path for name in ("chromium", "chromium-browser", "google-chrome") if (path := shutil.which(name))]
+    if not programs:
+        pytest.skip("there is no Chromium: install your system's package")
+    with (
+        sync_playwright() as driver,
+        driver.chromium.launch(executable_path=programs[0], args=["--no-sandbox"]) as opened,
+    ):
+        yield opened
 
 
 @pytest.fixture
@@ -66,14 +103,14 @@ def client() -> Iterator[httpx.Client]:
 
 
 @pytest.fixture
-def place(tmp_path: Path) -> Place:
+def place(slow: None, tmp_path: Path) -> Place:
     work = tmp_path / "work"
     work.mkdir()
     return Place(work, CACHE)
 
 
 @pytest.fixture(scope="session")
-def postgres() -> Iterator[postgres_server.Server]:
+def postgres(slow: None) -> Iterator[postgres_server.Server]:
     """A PostgreSQL server shared by all tests, with the migrated database `migrated` as a template."""
     with postgres_server.server() as running:
         running.make_database("migrated")
@@ -81,7 +118,7 @@ def postgres() -> Iterator[postgres_server.Server]:
         yield running
 
 
-@pytest.fixture(params=["sqlite", "postgresql"])
+@pytest.fixture(params=DATABASES)
 def database(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     """The URL of a new migrated database, for each kind of database."""
     if request.param == "sqlite":
@@ -90,7 +127,7 @@ def database(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     return running.make_database(template="migrated")
 
 
-@pytest.fixture(params=["sqlite", "postgresql"])
+@pytest.fixture(params=DATABASES)
 def empty_database(request: pytest.FixtureRequest, tmp_path: Path) -> MakeDatabase:
     """Creates empty databases of one kind and returns their URLs."""
     if request.param == "sqlite":

@@ -52,7 +52,6 @@ def test_fetched_dataset_equals_registered_files(stack: Machine, dataset: Any, f
     assert (out / "train" / "a.csv").read_bytes() == b"x,y\n1,0\n"
 
 
-@pytest.mark.slow
 def test_client_works_without_posix(stack: Machine, folder: Path, tmp_path: Path) -> None:
     """As on Windows."""
     for number in range(200):  # they travel in a pack
@@ -104,7 +103,6 @@ def test_verify_prints_the_asset_and_sets_the_exit_code(
     stack.polyshare("verify", str(unknown), expect=2)
 
 
-@pytest.mark.slow
 def test_an_asset_of_another_ledger_is_a_mismatch(stack: Machine, dataset: Any, tmp_path: Path) -> None:
     out = tmp_path / "out"
     stack.polyshare("fetch", dataset["id"], "-o", str(out))
@@ -119,7 +117,6 @@ def test_an_asset_of_another_ledger_is_a_mismatch(stack: Machine, dataset: Any, 
     stack.polyshare("verify", str(out), expect=2, environ={"POLYSHARE_CONFIG": str(other)})
 
 
-@pytest.mark.slow
 def test_resumed_upload_creates_one_dataset(stack: Machine, tmp_path: Path) -> None:
     large = tmp_path / "large"
     with large.open("wb") as file:
@@ -161,7 +158,6 @@ def test_registry_hides_no_records(stack: Machine, dataset: Any, tmp_path: Path)
     assert found["problems"] == []
 
 
-@pytest.mark.slow
 def test_other_organisation_sees_only_shared_assets(stack: Machine, dataset: Any, tmp_path: Path) -> None:
     other = tmp_path / "acme.json"
     stack.polyshare("login", "--user", "ann", "--organisation", "acme", "--role", "reader", "--save", str(other))
@@ -183,7 +179,6 @@ def test_other_organisation_sees_only_shared_assets(stack: Machine, dataset: Any
     assert ("share", "me") in done
 
 
-@pytest.mark.slow
 def test_revocation_is_shown_by_every_command(stack: Machine, dataset: Any, tmp_path: Path) -> None:
     out = tmp_path / "out"
     stack.polyshare("fetch", dataset["id"], "-o", str(out))
@@ -198,7 +193,6 @@ def test_revocation_is_shown_by_every_command(stack: Machine, dataset: Any, tmp_
     stack.polyshare("revoke", dataset["id"], "--reason", "another reason", expect=1)
 
 
-@pytest.mark.slow
 def test_erasure_deletes_files_and_keeps_the_record(stack: Machine, dataset: Any, tmp_path: Path) -> None:
     stack.polyshare("erase", dataset["id"], "--yes", "something else", expect=1)
     stack.polyshare("erase", dataset["id"], expect=1)
@@ -207,7 +201,6 @@ def test_erasure_deletes_files_and_keeps_the_record(stack: Machine, dataset: Any
     assert stack.json("status", dataset["id"])["erased"]
 
 
-@pytest.mark.slow
 def test_uploaded_model_is_marked_as_imported(stack: Machine, dataset: Any, tmp_path: Path) -> None:
     (tmp_path / "model.bin").write_bytes(b"tree\nversion=v4\n" + os.urandom(100))
     registered = stack.json("model", "import", str(tmp_path / "model.bin"), "--trained-on", dataset["id"])
@@ -235,7 +228,6 @@ def test_user_errors_are_reported_without_traceback(stack: Machine, tmp_path: Pa
     stack.polyshare("list", environ={"POLYSHARE_TOKEN": "forged"}, expect=1)
 
 
-@pytest.mark.slow
 def test_operator_rebuilds_the_catalogue(stack: Machine, tmp_path: Path) -> None:
     (tmp_path / "f").write_text("x")
     asset = stack.json("dataset", "add", str(tmp_path / "f"), "--name", "found-again")["id"]

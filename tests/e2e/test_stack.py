@@ -24,6 +24,8 @@ from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.seaweedfs.weed import remove_sockets
 
+pytestmark = pytest.mark.slow
+
 PARTS = ("store", "chain", "functions", "runner")
 
 
@@ -172,7 +174,6 @@ def test_second_up_in_the_same_folder_is_reported(machine: Machine) -> None:
     assert "polyshare down" in machine.polyshare("rebuild", expect=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("part", PARTS)
 def test_killed_component_restarts_without_data_loss(machine: Machine, part: str) -> None:
     asset = machine.add(f"before-{part}")
@@ -186,7 +187,6 @@ def test_killed_component_restarts_without_data_loss(machine: Machine, part: str
     assert machine.add(f"after-{part}") in machine.assets()
 
 
-@pytest.mark.slow
 def test_killed_supervisor_ends_all_processes_and_up_recovers(machine: Machine) -> None:
     asset, url = machine.add("before-all"), machine.state["url"]
     processes = machine.processes()
@@ -201,7 +201,6 @@ def test_killed_supervisor_ends_all_processes_and_up_recovers(machine: Machine) 
     assert machine.add("after-all") in machine.assets()
 
 
-@pytest.mark.slow
 def test_restart_keeps_all_data(machine: Machine) -> None:
     before, processes = machine.assets(), machine.processes()
     assert "stopped" in machine.polyshare("down")
@@ -226,7 +225,6 @@ def test_a_lost_database_is_rebuilt(machine: Machine) -> None:
     assert machine.assets() == before
 
 
-@pytest.mark.slow
 def test_doctor_reports_a_corrupt_database(machine: Machine, tmp_path: Path) -> None:
     machine.polyshare("down")
     database = machine.layout.database
@@ -242,7 +240,6 @@ def test_doctor_reports_a_corrupt_database(machine: Machine, tmp_path: Path) -> 
     machine.polyshare("doctor")
 
 
-@pytest.mark.slow
 def test_occupied_port_is_reported_or_replaced(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.layout.make()
@@ -258,7 +255,6 @@ def test_occupied_port_is_reported_or_replaced(tmp_path: Path) -> None:
             machine.clean()
 
 
-@pytest.mark.slow
 def test_ctrl_c_stops_a_foreground_stack(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     process = subprocess.Popen(

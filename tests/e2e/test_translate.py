@@ -26,7 +26,6 @@ def add(stack: Machine, dataset: str, *more: str) -> Any:
     return status
 
 
-@pytest.mark.slow
 def test_trained_model_is_translated_automatically_and_conforms(stack: Machine, dataset: str) -> None:
     quiet = add(stack, dataset, "--no-translate")
     loud = add(stack, dataset)
@@ -45,7 +44,6 @@ def test_trained_model_is_translated_automatically_and_conforms(stack: Machine, 
     assert "MATCH" in stack.polyshare("show", by_itself).stdout
 
 
-@pytest.mark.slow
 def test_table_with_text_dates_and_gaps_is_learned_and_used_as_it_is(stack: Machine, tmp_path: Path) -> None:
     table = tmp_path / "birds.csv"
     islands = ("Biscoe", "Dream", "")
@@ -63,7 +61,6 @@ def test_table_with_text_dates_and_gaps_is_learned_and_used_as_it_is(stack: Mach
     assert labels == [row[-1] for row in rows]
 
 
-@pytest.mark.slow
 def test_imported_model_is_compared_on_the_users_example(stack: Machine, dataset: str, tmp_path: Path) -> None:
     folder = tmp_path / "fetched"
     stack.polyshare("fetch", add(stack, dataset, "--no-translate")["id"], "-o", str(folder))
@@ -78,7 +75,6 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, dataset
         assert (certificate["inputs"]["basis"], certificate["verdict"]) == (basis, "agrees")
 
 
-@pytest.mark.slow
 def test_failed_translation_keeps_the_model_and_provides_a_report(stack: Machine, dataset: str, tmp_path: Path) -> None:
     (tmp_path / "code").mkdir()
     shutil.copy(TRANSLATION / "lies.py", tmp_path / "code" / "train.py")

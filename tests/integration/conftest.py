@@ -8,5 +8,5 @@ from tests.support.served import Platform, make_platform
 
 
 @pytest.fixture
-def platform(tmp_path: Path) -> Platform:
+def platform(slow: None, tmp_path: Path) -> Platform:
     return make_platform(tmp_path)

@@ -41,7 +41,7 @@ FULL = 'Usage of EmptyDir volume "tmp" exceeds the limit "1Gi"'
 
 
 @pytest.fixture
-def kube() -> Iterator[Kube]:
+def kube(slow: None) -> Iterator[Kube]:
     with serving_kube() as running:
         yield running
 
@@ -474,7 +474,6 @@ def test_an_ingest_is_one_step(kube: Kube, platform: Platform, tmp_path: Path) -
     assert platform.result(job) == {"a.csv": b"1", "b/c": b""}
 
 
-@pytest.mark.slow
 def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
     kube: Kube, platform: Platform, tmp_path: Path
 ) -> None:
@@ -510,7 +509,6 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
     assert '"name": "greeting"' in json.dumps(completion["run"])
 
 
-@pytest.mark.slow
 def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     code = {"train.py": b"import greeting\nopen('/opt/ml/model/m', 'w').write(greeting.VERSION)"}
     pinned = environment.resolve("uv:sklearn")

@@ -19,7 +19,7 @@ SCRIPT = ROOT / "infra/terraform/modules/database/start.sh"
 
 
 @pytest.fixture
-def pod():
+def pod(slow: None):
     with tempfile.TemporaryDirectory(prefix="pg-") as folder:  # short, for the socket
         for name in ("data", "secrets", "tmp"):
             Path(folder, name).mkdir()

@@ -22,6 +22,8 @@ from tests.support.cluster_api import api_server
 from tests.support.ledger_world import chain, free_port
 from tests.support.seaweedfs import s3_store
 
+pytestmark = pytest.mark.slow
+
 SECRETS = {
     "store": dict(zip(("access_key", "secret_key"), minio.ROOT_KEY, strict=True)),
     "database": {"password": "pw"},

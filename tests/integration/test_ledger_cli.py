@@ -17,7 +17,7 @@ from tests.support.ledger_world import Chain, chain, free_port
 
 
 @pytest.fixture(scope="module")
-def anvil(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chain]:
+def anvil(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chain]:
     with chain(tmp_path_factory.mktemp("chain")) as started:
         yield started
 

@@ -27,7 +27,7 @@ from tests.support.machine import wait_until
 
 
 @pytest.fixture
-def running(tmp_path: Path) -> Iterator[Chain]:
+def running(slow: None, tmp_path: Path) -> Iterator[Chain]:
     with chain(tmp_path / "a folder, with a name" / ("that is long " * 10) / "ledger") as started:
         yield started
 
@@ -164,7 +164,6 @@ def test_unreachable_node_raises_unavailable(tmp_path: Path) -> None:
         read_asset(address, b"a" * 20)
 
 
-@pytest.mark.slow
 def test_gas_estimate_covers_actual_use_without_large_excess(running: Chain) -> None:
     assets = Assets(running.trust_root)
 

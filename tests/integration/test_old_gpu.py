@@ -13,7 +13,7 @@ PROBLEM = "does not support Tesla V100-SXM2-16GB"
 
 
 @pytest.fixture
-def machine(tmp_path: Path) -> Machine:
+def machine(slow: None, tmp_path: Path) -> Machine:
     """The folder of environments is a file, so each installation fails before its download."""
     program, cache = tmp_path / "nvidia-smi", tmp_path / "environments"
     program.write_text("#!/bin/sh\necho '00000000:00:1E.0, Tesla V100-SXM2-16GB, 7.0'\n")

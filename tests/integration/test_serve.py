@@ -92,7 +92,6 @@ def declare(served: Served, headers: Mapping[str, str], store: int) -> str:
     return str(answer.json()["id"])
 
 
-@pytest.mark.slow
 def test_sigterm_during_a_registration_lets_it_finish(platform: Platform) -> None:
     with seaweedfs.serving(platform.folder / "stack") as server, taker() as (functions_url, taken):
         server.store()
@@ -139,7 +138,6 @@ def test_sigterm_during_a_registration_lets_it_finish(platform: Platform) -> Non
             assert secret not in written
 
 
-@pytest.mark.slow
 def test_undelivered_event_stays_in_the_outbox_at_shutdown(platform: Platform) -> None:
     catalogue = Catalogue(platform.settings["database"])
     with platform.serve("anchor") as served:
@@ -154,7 +152,6 @@ def test_undelivered_event_stays_in_the_outbox_at_shutdown(platform: Platform) -
     assert left.attempts >= 1
 
 
-@pytest.mark.slow
 def test_sigterm_during_anchoring_releases_the_lease(platform: Platform) -> None:
     catalogue = Catalogue(platform.settings["database"])
     with chain(platform.folder / "ledger") as ledger:
@@ -220,7 +217,6 @@ def test_shutdown_answers_waiting_clients_immediately(platform: Platform) -> Non
         assert time.monotonic() - began < 5
 
 
-@pytest.mark.slow
 def test_server_waits_for_database_migration(platform: Platform, empty_database: MakeDatabase) -> None:
     url = empty_database()
     if not url.startswith("postgresql"):

@@ -70,7 +70,6 @@ def receiver() -> Iterator[Receiver]:
     found.server.shutdown()
 
 
-@pytest.mark.slow
 def test_function_exports_spans_and_flushes_at_shutdown(platform: Platform, receiver: Receiver) -> None:
     with platform.serve("catalogue", OTEL_EXPORTER_OTLP_ENDPOINT=receiver.url) as served:
         assert httpx.get(served.url, headers=SENT).status_code == 200
@@ -145,7 +144,6 @@ def test_configured_sampler_applies_to_the_whole_trace(receiver: Receiver, monke
     assert receiver.spans == []
 
 
-@pytest.mark.slow
 def test_unreachable_collector_does_not_delay_exit(platform: Platform) -> None:
     with platform.serve("catalogue", OTEL_EXPORTER_OTLP_ENDPOINT="http://127.0.0.1:1") as served:
         assert httpx.get(served.url).status_code == 200

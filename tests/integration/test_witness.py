@@ -100,6 +100,7 @@ def test_witness_signs_a_growing_log_and_refuses_a_rewritten_one(start: Start, t
     assert signers(log, b"header 10", witness) == ["witness.example/w1"]
 
 
+@pytest.mark.slow
 def test_proof_names_its_witnesses_and_lacks_an_unreachable_one(start: Start, tmp_path: Path) -> None:
     with chain(tmp_path / "chain") as running:
         witness = start(running.folder.log.key)

@@ -1,4 +1,4 @@
-"""The whole platform on a cluster (`make test-e2e`). If the cluster has no Knative, Terraform installs it and Argo.
+"""The whole platform on a cluster (`make test-platform`). If the cluster has no Knative, Terraform installs it and Argo.
 
 | variable | |
 | --- | --- |

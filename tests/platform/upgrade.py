@@ -1,6 +1,6 @@
 """`make test-upgrade`: the last release deploys a cluster, and this checkout upgrades it.
 
-`make test-e2e` does not collect this file, because its own deployment has the same namespaces.
+`make test-platform` does not collect this file, because its own deployment has the same namespaces.
 """
 
 import shutil

@@ -11,13 +11,13 @@ from tests.support.seaweedfs import SeaweedFS, serving
 
 
 @pytest.fixture(scope="session")
-def seaweedfs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SeaweedFS]:
+def seaweedfs(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SeaweedFS]:
     with serving(tmp_path_factory.mktemp("seaweedfs")) as running:
         yield running
 
 
 @pytest.fixture(scope="session")
-def minio(tmp_path_factory: pytest.TempPathFactory) -> Iterator[minio_server.Minio]:
+def minio(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[minio_server.Minio]:
     with minio_server.serving(tmp_path_factory.mktemp("minio")) as running:
         yield running
 
@@ -28,12 +28,12 @@ def on_minio(minio: minio_server.Minio) -> S3Store:
 
 
 @pytest.fixture(scope="module")
-def on_chain(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
+def on_chain(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
     with chain(tmp_path_factory.mktemp("chain")) as started:
         yield started
 
 
 @pytest.fixture(scope="module")
-def on_qbft(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
+def on_qbft(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
     with qbft(tmp_path_factory.mktemp("qbft")) as deployed:
         yield deployed

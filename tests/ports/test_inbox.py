@@ -56,7 +56,7 @@ def google() -> Iterator[Google]:
         yield running
 
 
-@pytest.fixture(params=["memory", "seaweedfs", "azure", "google"])
+@pytest.fixture(params=["memory", pytest.param("seaweedfs", marks=pytest.mark.slow), "azure", "google"])
 def server(request: pytest.FixtureRequest) -> Server:
     if request.param == "memory":
         store = MemoryStore()

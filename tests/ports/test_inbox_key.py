@@ -69,7 +69,7 @@ class Mine:
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Seaweed]:
+def server(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Seaweed]:
     """SeaweedFS as configured by the Terraform module `storage`, with the organisations `mine` and `yours`."""
     layout = Layout(tmp_path_factory.mktemp("weed"))
     layout.make()

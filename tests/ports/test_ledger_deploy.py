@@ -27,14 +27,14 @@ from tests.support.ledger_world import CHAINS, Assets, Chain, Deployed, chain, f
 
 
 @pytest.fixture(params=CHAINS, scope="module")
-def running(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
+def running(slow: None, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
     started = chain if request.param == "chain" else qbft
     with started(tmp_path_factory.mktemp("ledger")) as deployed:
         yield deployed
 
 
 @pytest.fixture
-def anvil(tmp_path: Path) -> Iterator[Chain]:
+def anvil(slow: None, tmp_path: Path) -> Iterator[Chain]:
     with chain(tmp_path / "ledger") as started:
         yield started
 
@@ -96,7 +96,6 @@ def test_deployment_finds_its_steps_among_other_transactions(anvil: Chain) -> No
     check_trust_root(anvil.rpc.url, root)
 
 
-@pytest.mark.slow
 def test_step_sent_with_another_signature_is_not_repeated(anvil: Chain) -> None:
     """A KMS signs the same bytes differently each time."""
     key = make_key(anvil.folder.path / "other.key")

@@ -33,13 +33,13 @@ REGION = "eu-central-1"
 
 
 @pytest.fixture(scope="module")
-def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chain]:
+def running(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chain]:
     with chain(tmp_path_factory.mktemp("chain")) as started:
         yield started
 
 
 @pytest.fixture(scope="module")
-def server() -> Iterator[str]:
+def server(slow: None) -> Iterator[str]:
     started = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
     started.start()
     host, port = started.get_host_and_port()

@@ -22,7 +22,9 @@ from tests.support.ledger_world import CHAINS, Assets, Deployed, SettableClock, 
 
 
 @pytest.fixture(params=CHAINS, scope="module")
-def deployed(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
+def deployed(
+    slow: None, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Deployed]:
     started = chain if request.param == "chain" else qbft
     with started(tmp_path_factory.mktemp("ledger")) as running:
         yield running

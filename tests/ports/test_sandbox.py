@@ -22,6 +22,8 @@ from polyshare.sandbox.run import HOME, Mount, Prepared, Run
 from tests.support.paths import ROOT
 from tests.support.sandbox_attacks import ATTACKS, Ended, attack, bare
 
+pytestmark = pytest.mark.slow
+
 # setpriv keeps its capabilities until exec, so a process is started in between
 OTHER_USER = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env")
 TOKEN = "job-token-" + secrets.token_hex(8)
@@ -95,7 +97,6 @@ def test_an_attack_is_contained(name: str, attack_targets: dict[str, str], tmp_p
     check(name, attack(name, attack_targets, tmp_path))
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0, reason="we are an ordinary user: the test above is this one")
 @pytest.mark.parametrize("name", ATTACKS)
 def test_an_attack_is_contained_as_an_ordinary_user(name: str, attack_targets: dict[str, str]) -> None:

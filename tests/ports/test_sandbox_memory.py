@@ -6,10 +6,14 @@ import os
 import sys
 from pathlib import Path
 
+import pytest
+
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Run
 from tests.support.sandbox_attacks import MIB, bare
+
+pytestmark = pytest.mark.slow
 
 
 def test_mapped_shared_memory_counts_once(tmp_path: Path) -> None:

@@ -34,6 +34,9 @@ class Server:
         assert given == wanted or (not self.checks_bytes and given is None)
 
 
+REAL_STORES = ("seaweedfs", "minio", "moto")
+
+
 @pytest.fixture(scope="session")
 def moto() -> Iterator[S3Store]:
     from moto.server import ThreadedMotoServer
@@ -48,7 +51,7 @@ def moto() -> Iterator[S3Store]:
         server.stop()
 
 
-@pytest.fixture(params=["memory", "seaweedfs", "minio", "moto"])
+@pytest.fixture(params=["memory", *(pytest.param(name, marks=pytest.mark.slow) for name in REAL_STORES)])
 def server(request: pytest.FixtureRequest) -> Server:
     if request.param == "memory":
         store = MemoryStore()

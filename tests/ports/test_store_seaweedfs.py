@@ -62,7 +62,7 @@ def client(server: Seaweed, access_key: str, secret_key: str) -> Any:
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Seaweed]:
+def server(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Seaweed]:
     layout = Layout(tmp_path_factory.mktemp("seaweedfs"))
     layout.make()
     started = Seaweed(layout, inner_ports(layout, weed.PORTS), Supervisor(layout.log))

@@ -22,6 +22,7 @@ def channel(name: str, path: str) -> dict[str, Any]:
     return {"channels": {name: [{"path": path, "size": 1, "digest": PIN}]}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("document", "reason"),
     [

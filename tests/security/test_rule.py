@@ -1,5 +1,6 @@
 """Every route × kind of asset × history × caller, against tests/support/rule.py. Classify each new route here."""
 
+import itertools
 import json
 import re
 import sqlite3
@@ -266,8 +267,14 @@ def knock(http, route, door, caller, values):
     return http.call(name, method, path, body, caller=caller, query=filled(door.query, values), headers=headers)
 
 
-@pytest.mark.parametrize("history", HISTORIES)
-@pytest.mark.parametrize("kind", [TRANSLATION, *(pytest.param(kind, marks=pytest.mark.slow) for kind in NAMED)])
+def cases():
+    """Each case knocks on all doors as seven callers, which takes seconds. One of them is a quick test."""
+    for kind, history in itertools.product((TRANSLATION, *NAMED), HISTORIES):
+        is_quick = (kind, history) == (TRANSLATION, "shared")
+        yield pytest.param(kind, history, marks=[] if is_quick else [pytest.mark.slow])
+
+
+@pytest.mark.parametrize(("kind", "history"), list(cases()))
 def test_every_door_follows_the_rule(kind, history, tmp_path):
     http, table, wrong = HttpWorld(tmp_path), routes(), []
     values, facts = arrange(http.world, kind, history)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NoReturn
 
+import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue import Catalogue
@@ -52,7 +53,9 @@ def free_port() -> int:
 
 
 QBFT = os.environ.get("POLYSHARE_TEST_QBFT", "")  # URLs of the nodes of another network to test on, comma separated
-CHAINS = ["chain", *(["qbft"] if QBFT else [])]  # the fixtures' names
+CHAINS = [pytest.param("chain", marks=pytest.mark.slow)]  # the fixtures' names
+if QBFT:
+    CHAINS.append(pytest.param("qbft", marks=pytest.mark.slow))
 
 
 @dataclass

@@ -19,6 +19,8 @@ from polyshare.translation.translators import Native, Signature, Translator
 from tests.support.paths import ROOT, TRANSLATION
 from tests.support.translation.workshop import Workshop, prepare, run
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = json.loads(Path(certificate.__file__).with_name("certificate.schema.json").read_text("utf-8"))
 
 
@@ -178,7 +180,6 @@ def test_search_finds_errors_that_random_rows_miss(translate) -> None:
     assert first < 1 < last
 
 
-@pytest.mark.slow
 def test_sequential_and_parallel_runs_give_the_same_certificate(translate) -> None:
     assert translate("fixed", beside=False).encode() == translate("fixed").encode()
 

@@ -16,6 +16,8 @@ from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import TRANSLATION
 from tests.support.translation.workshop import Workshop, prepare, run
 
+pytestmark = pytest.mark.slow
+
 HOSTILE = TRANSLATION / "hostile.py"
 
 
@@ -82,7 +84,6 @@ os._exit(0)
         Workshop(tmp_path / "w").translate(_pickled(tmp_path, code))
 
 
-@pytest.mark.slow
 def test_fifo_in_converter_output_does_not_block_the_runner(tmp_path) -> None:
     code = "import os; os.mkfifo('/opt/ml/output/candidate.onnx'); os._exit(0)"
     with pytest.raises(TranslationFailed, match="no usable ONNX file"):

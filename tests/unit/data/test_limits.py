@@ -33,6 +33,7 @@ FILES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", FILES)
 def test_file_past_a_limit_is_refused_under_a_cap(name, tmp_path):
     make, message = FILES[name]

@@ -39,6 +39,7 @@ def test_unreadable_table_shows_the_cause(tmp_path):
     assert "a.csv, line 3 has 3 cells" in page(tmp_path, {"a.csv": b"a,b\n1,2\n1,2,3\n3,4\n"})
 
 
+@pytest.mark.slow
 def test_file_that_takes_too_much_memory_does_not_harm_the_next(tmp_path_factory):
     hungry = {"a.json.gz": gzip.compress(b"[" + b"{}," * 20_000_000 + b"{}]", 1)}
     assert "within the time and memory of a preview" in page(tmp_path_factory.mktemp("a"), hungry)

@@ -50,7 +50,7 @@ def running(spool: Path, slots: int) -> subprocess.Popen[bytes]:
 
 
 @pytest.fixture
-def started() -> Iterator[list[subprocess.Popen[bytes]]]:
+def started(slow: None) -> Iterator[list[subprocess.Popen[bytes]]]:
     found: list[subprocess.Popen[bytes]] = []
     yield found
     for process in found:
@@ -79,7 +79,6 @@ def test_organisations_take_turns(platform: Platform, spool: Path, started: list
     assert list(platform.completions) == [jobs[i].id for i in (0, 3, 1, 2)]
 
 
-@pytest.mark.slow
 def test_waiting_jobs_cost_little_cpu(platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]) -> None:
     platform.down, endpoint = sys.maxsize, f"{platform.url}/complete_job"
     for n in range(1000):  # the first tries to reach its registry meanwhile

@@ -19,7 +19,7 @@ from tests.support.job_platform import Platform
 
 
 @pytest.fixture
-def hangs_once(tmp_path: Path) -> bubblewrap.Bubblewrap:
+def hangs_once(slow: None, tmp_path: Path) -> bubblewrap.Bubblewrap:
     real, script = bubblewrap.probe(), tmp_path / "bwrap"
     script.write_text(f'#!/bin/sh\n[ -e "$0.ran" ] || exec sleep 60 3> "$0.ran"\nexec {real.binary} "$@"\n')
     script.chmod(0o755)
