@@ -26,36 +26,36 @@ demo-polyglot: setup  ## compare scikit-learn, XGBoost, TensorFlow and PyTorch o
 # A file's tests share their servers, so each file goes to one worker. After a worker's crash, pytest-xdist would wait for ever
 # (pytest-xdist#784), so the run then ends.
 PYTEST := $(BIN)/pytest -n auto --dist loadfile --no-loadscope-reorder --max-worker-restart 0
-# The quick tests often wait for processes that they start: on small machines, two workers share a core.
+# Slow tests often wait for the processes that they start: on small machines, two workers share a core.
 WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n)))
 
-test: setup-dev test-contracts-quick  ## the quick tests: about 10 minutes on 2 cores
-	$(PYTEST) -n $(WORKERS)
+test: .make/dev  ## the quick tests, and the main job on a real stack: under 3 minutes on 2 cores
+	$(PYTEST) -m 'not slow and not exhaustive' $(TESTS)
 
-test-slow: setup-dev  ## only the slow tests, with a translated model of each framework
-	$(PYTEST) -m 'slow and not exhaustive' --timeout 900
+test-slow: setup-dev  ## the tests that need servers, sandboxes or environments (TESTS=… selects some)
+	$(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 $(TESTS)
 
-test-all: setup-dev test-contracts-quick  ## the quick and the slow tests: about 55 minutes on 2 cores
-	$(PYTEST) -m 'not exhaustive' --timeout 900
-
-test-exhaustive: setup-dev  ## the tests that make test-all leaves out (TESTS=… selects some)
+test-exhaustive: setup-dev  ## the tests that are too long or too large for CI (TESTS=… selects some)
 	$(BIN)/pytest -m exhaustive --timeout 3600 $(TESTS)
+
+coverage: setup-dev  ## the lines that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
+	$(BIN)/coverage erase
+	-$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 1800 $(TESTS)
+	$(BIN)/coverage combine -q
+	$(BIN)/coverage report
 
 lint: setup-dev  ## style, types, and derived files
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
 	$(BIN)/lint-imports
-	$(BIN)/python -m tests.support.program_types
+	$(BIN)/python -m tools.program_types
 
 bench: .make/bench  ## the speed goals, as ratios against named peers in the same run
 	.venv-bench/bin/python -m tests.bench $(BENCH)
 
 test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/translation.md)
 	$(BIN)/pytest -m '' tests/translation
-
-translation-matrix: setup-dev  ## derive the matrix of docs/translation.md from what make test-translation measured
-	$(BIN)/python -m tests.support.translation.matrix
 
 test-terraform: .make/terraform/ready  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
 	PATH="$(TERRAFORM)/bin:$$PATH" PROVIDERS="$(TERRAFORM)/plugins" infra/terraform/test.sh
@@ -69,9 +69,6 @@ test-faults: setup-dev  ## 100 rounds of kill -9 of real processes under load
 test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network of four validators (needs go and gcc, and 2 minutes to build it once)
 	$(BIN)/python -m tests.qbft.network $(BIN)/pytest tests/ports -k qbft
 	$(BIN)/pytest -s tests/qbft
-
-verifier: setup-dev  ## the verifier for browsers, from its sources (shared/polyshare/verify/javascript)
-	@cd shared/polyshare/verify/javascript && $(NPM) ci --no-audit --no-fund --loglevel=error && node build.mjs
 
 onnxruntime: setup  ## download the runtime with which the page tries models now, not at its first use
 	@$(BIN)/python -m polyshare.web.pages.runtime
@@ -91,30 +88,23 @@ test-inboxes: setup-dev .make/azurite  ## inboxes of every cloud, Azure's on Azu
 test-cluster: setup-dev  ## jobs on the cluster that KUBECONFIG names; says what is missing (tests/cluster/conftest.py)
 	$(BIN)/pytest -rs tests/cluster
 
-test-e2e: setup-dev .make/geth-quorum  ## the whole platform on the cluster that KUBECONFIG names, by Terraform (TESTS="-k …" selects some); says what is missing (tests/platform/conftest.py)
+test-platform: setup-dev .make/geth-quorum  ## the whole platform on the cluster that KUBECONFIG names, by Terraform (TESTS="-k …" selects some); says what is missing (tests/platform/conftest.py)
 	$(BIN)/pytest -rs -s --timeout 5400 tests/platform $(TESTS)
 
-test-upgrade: setup-dev .make/geth-quorum  ## as test-e2e, but the last release deploys the platform, and this checkout upgrades it
+test-upgrade: setup-dev .make/geth-quorum  ## as test-platform, but the last release deploys the platform, and this checkout upgrades it
 	$(BIN)/pytest -rs -s --timeout 5400 tests/platform/upgrade.py
 
 test-images: setup-dev  ## build the image of each environment, and run a job in it (needs podman; TESTS="-k …" selects some)
 	$(BIN)/pytest -rs --timeout 3600 tests/images $(TESTS)
 
-openapi: setup-dev  ## derive docs/openapi.json from the functions' routes, and the schema of proofs
-	$(BIN)/python -m polyshare.web.openapi > .make/openapi.json && mv .make/openapi.json docs/openapi.json
-	$(BIN)/python -m polyshare.verify.schema > .make/schema.json && mv .make/schema.json docs/proof.schema.json
-
-docs: setup-dev  ## derive the references in docs/: Python API, commands, settings
-	$(BIN)/python -m tests.support.references
+generate: setup-dev contracts  ## write all derived files: references, OpenAPI, schema, triggers, verifier, matrix, verdicts, ABI and gas
+	cd shared/polyshare/verify/javascript && $(NPM) ci --no-audit --no-fund --loglevel=error && node build.mjs
+	$(BIN)/python -m tools.generate
 
 images: setup  ## the images of the functions, each built twice: the digests must be the same (see infra/images/build.sh)
 	@for image in functions page ledger; do \
 	  first=$$(infra/images/build.sh $$image) && again=$$(infra/images/build.sh $$image) || exit 1; \
 	  test "$$first" = "$$again" || { echo "$$image is not the same twice: $$first, $$again"; exit 1; }; echo "$$image $$again"; done
-
-routes: setup-dev  ## derive the triggers of the event broker from the routing table
-	$(BIN)/python -c 'import json; from polyshare.events import ROUTES; print(json.dumps(ROUTES, indent=2))' \
-	  > infra/terraform/modules/eventing/routes.json
 
 LOCK := $(BIN)/uv pip compile -q --universal --generate-hashes --no-emit-index-url --python-version 3.11 --no-annotate \
   --custom-compile-command 'make lock' --only-binary :all:
@@ -140,6 +130,15 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) -c requirements/functions.txt pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra tables -o requirements/page.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
 	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS) $(CI_PYTHON)
+
+ENVIRONMENT = shared/environments/$(NAME)
+# A translator gets the versions of its framework's trainer, so that it can load what that saved.
+TRAINER_LOCK = $(wildcard $(patsubst translator-%,shared/environments/trainer-%/requirements.txt,$(filter translator-%,$(NAME))))
+
+lock-environment: .make/dev  ## lock the packages of the job environment NAME, a folder in shared/environments (UPGRADE=1 takes the newest)
+	@test -f $(ENVIRONMENT)/requirements.in || { echo "set NAME to one of:" $$(ls shared/environments/*/requirements.in | cut -d/ -f3); exit 1; }
+	$(LOCK) --no-header $(ENVIRONMENT)/requirements.in -o $(ENVIRONMENT)/requirements.txt $(if $(UPGRADE),--upgrade) \
+	  $(addprefix --override ,$(wildcard $(ENVIRONMENT)/overrides.txt)) $(addprefix --constraint ,$(TRAINER_LOCK))
 
 # CI's Python, from conda-forge. It needs about 30% less CPU than a build without optimisations, such as pyenv's.
 .make/conda-python: requirements/programs.py requirements/programs-linux-64.lock
@@ -222,4 +221,6 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 	@touch $@
 
 -include contracts/contracts.mk
-.PHONY: help docs onnxruntime test-slow test-exhaustive images setup setup-dev demo demo-polyglot test test-all lint bench verifier openapi lock test-simulation test-faults test-translation translation-matrix test-qbft test-witness test-keycloak test-podman test-inboxes test-cluster test-e2e test-upgrade test-images routes test-terraform
+.PHONY: help setup setup-dev demo demo-polyglot lint coverage bench generate onnxruntime images lock lock-environment test test-slow \
+  test-exhaustive test-translation test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
+  test-inboxes test-cluster test-platform test-upgrade test-images

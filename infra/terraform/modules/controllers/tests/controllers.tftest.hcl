@@ -1,4 +1,4 @@
-# `make test-e2e` applies the real files.
+# `make test-platform` applies the real files.
 mock_provider "kubectl" {}
 
 mock_provider "http" {
