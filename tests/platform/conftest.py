@@ -1,4 +1,4 @@
-"""The whole platform on a cluster (`make test-platform`). If the cluster has no Knative, Terraform installs it and Argo.
+"""The whole platform on a cluster (`make test-platform`). Terraform installs Knative and Argo if they are missing.
 
 | variable | |
 | --- | --- |

@@ -67,7 +67,7 @@ def test_page_claims_nothing_of_files_that_it_did_not_check(browser: Browser) ->
 
 def test_page_is_made_from_its_sources() -> None:
     sources = b"".join((PAGE.parent / name).read_bytes() for name in ("page.html", "verifier.js", "package.json"))
-    assert sha256(sources).hexdigest() in PAGE.read_text(), "verify.html is stale: make verifier"
+    assert sha256(sources).hexdigest() in PAGE.read_text(), "verify.html is stale: make generate"
 
 
 @pytest.mark.parametrize("name", ATTACKS)
@@ -89,4 +89,4 @@ def test_reports_are_those_of_the_vectors() -> None:
     known, found = json.loads(FILE.read_bytes()), verdicts()
     assert found.keys() == known.keys()
     changed = {name: found[name] for name in found if found[name] != known[name]}
-    assert not changed, "to accept this: python -m tests.support.verdicts"
+    assert not changed, "to accept this: make generate"

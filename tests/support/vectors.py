@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import json
-import tempfile
-import threading
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
 from polyshare.api import AssetDocument
-from polyshare.ledger.embedded.log import Witness
-from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ports import TrustRoot
 from tests.support.paths import ROOT
@@ -54,25 +50,3 @@ def write_vector(name: str, world: World, root: TrustRoot, documents: list[Asset
     }
     FOLDER.mkdir(parents=True, exist_ok=True)
     (FOLDER / f"{name}.json").write_text(json.dumps(content, indent=1) + "\n")
-
-
-def main() -> None:
-    """Write the vectors of the embedded chain. Those of QBFT networks come from tests/qbft/test_proofs.py."""
-    from tests.support.ledger_world import chain
-
-    with tempfile.TemporaryDirectory() as name, chain(Path(name) / "chain") as running:
-        world = World(Path(name), running.ledger())
-        write_vector(
-            "log", world, replace(running.trust_root, finality=running.folder.log.trust()), with_history(world)
-        )
-        signer = Signer(Path(name) / "witness", "witness.example", [running.folder.log.key])
-        server = serve(signer, "127.0.0.1", 0)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        running.folder.log.set_witnesses([Witness(f"http://127.0.0.1:{server.server_port}", signer.key)])
-        root = replace(running.trust_root, finality=running.folder.log.trust())
-        write_vector("log-with-witness", world, root, [world.proven(world.model)])
-        server.shutdown()
-
-
-if __name__ == "__main__":
-    main()

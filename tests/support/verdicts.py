@@ -1,6 +1,6 @@
 """What the verifier reports for each attack and each valid case: tests/vectors/verdicts.json.
 
-A change of a verdict or of a message is seen there. `python -m tests.support.verdicts` writes the file anew.
+A change of a verdict or of a message is seen there. `make generate` writes the file anew.
 """
 
 from __future__ import annotations
@@ -53,7 +53,3 @@ def verdicts() -> dict[str, Any]:
                 if check.outcome != Outcome.PROVEN
             ]
     return json.loads(json.dumps(found))  # type: ignore[no-any-return]
-
-
-if __name__ == "__main__":
-    FILE.write_text(json.dumps(verdicts(), indent=1, ensure_ascii=False) + "\n")

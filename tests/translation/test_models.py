@@ -1,6 +1,6 @@
 """Every declared model is translated, agrees with its translation, and gives the same bytes when translated again.
 
-The measurements are saved in .make/translation; `make translation-matrix` updates the matrix in the documentation.
+The measurements are saved in .make/translation; `make generate` updates the matrix in the documentation.
 """
 
 from __future__ import annotations
@@ -15,8 +15,9 @@ import pytest
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Translated, TranslationFailed
 from tests.support.paths import TRANSLATION
-from tests.support.translation import declared, matrix
+from tests.support.translation import declared
 from tests.support.translation.workshop import Workshop, prepare, run, train
+from tools import translation_matrix
 
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()
@@ -42,7 +43,7 @@ def test_translation_agrees_and_is_reproducible(name: str, tmp_path: Path) -> No
         with pytest.raises(TranslationFailed) as raised:
             workshop.translate(trained)
         assert re.search(model.refused, str(raised.value))
-        matrix.keep(name, {"refused": str(raised.value)})
+        translation_matrix.keep(name, {"refused": str(raised.value)})
         return
     made = workshop.translate(trained)
     document = _check(trained, made)
@@ -53,7 +54,7 @@ def test_translation_agrees_and_is_reproducible(name: str, tmp_path: Path) -> No
     run("uv:gate", str(AGAIN), programs, str(again / "candidate.onnx"), str(made.model))
     measured = {"verdict": document.verdict, "max_difference": made.metadata["max_absolute_difference"]}
     measured["dtypes"] = sorted({one.dtype for one in document.inputs.signature})
-    matrix.keep(name, {**measured, "deterministic": True, "dynamic_batch": _answers_every_batch(document)})
+    translation_matrix.keep(name, {**measured, "deterministic": True, "dynamic_batch": _answers_every_batch(document)})
 
 
 def _check(folder: Path, made: Translated) -> certificate.Certificate:

@@ -12,8 +12,9 @@ from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Options, TranslationFailed
 from tests.support.paths import CACHE
-from tests.support.translation import matrix, pretrained, workshop
+from tests.support.translation import pretrained, workshop
 from tests.support.translation.workshop import Workshop
+from tools import translation_matrix
 
 pytestmark = pytest.mark.slow
 IN_CI = ("minilm",)
@@ -70,7 +71,7 @@ def test_certificate_holds_on_fresh_files(name, folder):
         assert (document.classes[0], document.classes[985]) == ("tench, Tinca tinca", "daisy")
         assert found["label"][0] == document.classes[expected["0/logits"].argmax()]
     tokens = about.positions and about.tested_length
-    matrix.keep(name, {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest})
+    translation_matrix.keep(name, {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest})
 
 
 @pytest.mark.exhaustive

@@ -14,8 +14,9 @@ import pytest
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import TRANSLATION
-from tests.support.translation import declared, matrix
+from tests.support.translation import declared
 from tests.support.translation.workshop import Workshop, run, train
+from tools import translation_matrix
 
 pytestmark = pytest.mark.exhaustive
 MODELS = declared.models(declared.REAL)
@@ -28,11 +29,11 @@ def test_certificate_holds_on_fresh_data(name: str, tmp_path: Path) -> None:
     if model.refused is not None:
         with pytest.raises(TranslationFailed, match=model.refused) as raised:
             Workshop(tmp_path / "w").translate(trained)
-        matrix.keep(name, {"refused": str(raised.value)})
+        translation_matrix.keep(name, {"refused": str(raised.value)})
         return
     made = Workshop(tmp_path / "w").translate(trained)
     found = json.loads(run("uv:gate", str(TRANSLATION / "fresh.py"), str(made.model), str(trained / "fresh.npz")))
     verdict = certificate.decode(made.certificate.read_bytes()).verdict
-    matrix.keep(name, {"verdict": verdict, **found})
+    translation_matrix.keep(name, {"verdict": verdict, **found})
     assert found["rows"] >= 30
     assert found["wrong"] == 0, f"{verdict}, but {found['wrong']} of {found['rows']} rows differ: {found['example']}"

@@ -9,7 +9,7 @@ import pytest
 
 from polyshare.cli import polyshare
 from tests.support.paths import ROOT
-from tests.support.references import anchor
+from tools.references import anchor
 
 _PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "infra/**/README.md")
 _PAGES = sorted(page for pattern in _PATTERNS for page in ROOT.glob(pattern) if ".terraform" not in page.parts)

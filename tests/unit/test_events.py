@@ -223,7 +223,7 @@ def test_event_for_an_unavailable_broker_is_resent() -> None:
 
 def test_terraform_triggers_match_the_routing_table() -> None:
     derived = json.loads((ROOT / "infra/terraform/modules/eventing/routes.json").read_bytes())
-    assert derived == {kind: list(takers) for kind, takers in events.ROUTES.items()}, "make routes"
+    assert derived == {kind: list(takers) for kind, takers in events.ROUTES.items()}, "make generate"
 
 
 @pytest.mark.parametrize(

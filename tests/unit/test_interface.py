@@ -6,8 +6,8 @@ import pytest
 
 from polyshare.cli.use.hardware import run
 from polyshare.jobs import environment
-from tests.support.interface import broken, interface, parse
 from tests.support.paths import ROOT, VECTORS
+from tools.interface import broken, interface, parse
 
 RELEASES = {path.stem: parse(path.read_text()) for path in sorted((VECTORS / "interface").glob("*.txt"))}
 # They let readers of a model test guesses about the files of its private ancestors.

@@ -7,16 +7,16 @@ import pytest
 
 from polyshare import Client, verify
 from polyshare.settings import Settings
-from tests.support import references
-from tests.support.definitions import Definition
 from tests.support.paths import ROOT
+from tools import references
+from tools.definitions import Definition
 
 
 @pytest.mark.parametrize("columns", ["40", "200"])
 def test_references_are_up_to_date(columns: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", columns)
     for name, page in references.pages().items():
-        assert (references.FOLDER / name).read_text("utf-8") == page, "run make docs"
+        assert (references.FOLDER / name).read_text("utf-8") == page, "run make generate"
 
 
 def test_every_method_of_the_client_is_listed() -> None:

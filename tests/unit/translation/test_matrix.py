@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from tests.support.translation import declared, matrix
+from tests.support.translation import declared
+from tools import translation_matrix
 
 
 def test_matrix_is_complete() -> None:
-    assert matrix.missing() == []
+    assert translation_matrix.missing() == []
 
 
 def test_matrix_page_is_up_to_date() -> None:
-    assert matrix.PAGE.read_text() == matrix.page(), "run make translation-matrix"
+    assert translation_matrix.PAGE.read_text() == translation_matrix.page(), "run make generate"
 
 
 def test_declared_refusals_match_measured_refusals() -> None:
-    measured = matrix.results()
+    measured = translation_matrix.results()
     for name, model in declared.models().items():
         assert ("refused" in measured[name]) == (model.refused is not None), name

@@ -7,13 +7,13 @@ import json
 import pytest
 from jsonschema import Draft202012Validator
 
-from polyshare.verify.schema import schema
 from tests.support.paths import ROOT
 from tests.support.vectors import FOLDER
+from tools.proof_schema import schema
 
 
 def test_published_schema_is_up_to_date() -> None:
-    message = "docs/proof.schema.json is stale: make openapi"
+    message = "docs/proof.schema.json is stale: make generate"
     assert json.loads((ROOT / "docs" / "proof.schema.json").read_text()) == schema(), message
 
 

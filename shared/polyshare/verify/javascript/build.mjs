@@ -1,4 +1,4 @@
-// Makes verify.html, one file that works offline, from page.html and verifier.js: `make verifier`.
+// Makes verify.html, one file that works offline, from page.html and verifier.js: `make generate`.
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { build } from 'esbuild'

@@ -1,4 +1,4 @@
-"""Lists the public interface (docs/upgrade.md): `python -P tests/support/interface.py`, in the checkout of a release.
+"""Lists the public interface (docs/upgrade.md): `python -P tools/interface.py`, in the checkout of a release.
 
 Each line is `owner: members`. `name!` is a member that callers must pass, and `2=name` the place of an argument.
 """

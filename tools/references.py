@@ -1,4 +1,4 @@
-"""`python -m tests.support.references` writes docs/reference: the Python API, the commands and the settings."""
+"""The pages in docs/reference: the Python API, the commands and the settings."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ from polyshare.client.methods.webhooks import Subscriptions
 from polyshare.settings import Settings
 from polyshare.stack.embedded.parts import _CHOICES
 from polyshare.translation.certificate import Certificate
-from tests.support.definitions import Definition
 from tests.support.paths import ROOT
+from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
 TOPICS = (Registration, Translation, Queries, Reading, Governance, Credentials, Subscriptions)
@@ -47,7 +47,7 @@ VARIABLES = {
 
 def pages() -> dict[str, str]:
     """The text of each file in FOLDER."""
-    note = "<!-- Generated from the code by `make docs`. Don't edit this file. -->"
+    note = "<!-- Generated from the code by `make generate`. Don't edit this file. -->"
     parts = {"python.md": _python(), "commands.md": _commands(), "settings.md": _settings()}
     return {name: "\n\n".join(filter(None, [note, *blocks])) + "\n" for name, blocks in parts.items()}
 
@@ -241,9 +241,3 @@ def _link(heading: str, text: str = "") -> str:
 def anchor(heading: str) -> str:
     """The anchor that GitHub gives a heading."""
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-
-
-if __name__ == "__main__":
-    FOLDER.mkdir(exist_ok=True)
-    for file, page in pages().items():
-        (FOLDER / file).write_bytes(page.encode())

@@ -1,6 +1,6 @@
 """The matrix of docs/translation.md: the tests' measurements by format, and a summary of models on real data.
 
-`python -m tests.support.translation.matrix` merges the measurements in .make/translation into
+`update` merges the measurements in .make/translation into
 docs/translation-matrix.json and renders the table. Models without a new measurement keep their old one; models that are
 no longer declared are dropped.
 """
@@ -98,7 +98,7 @@ def page() -> str:
     return before + BEGIN + render() + END + rest.partition(END)[2]
 
 
-def main() -> None:
+def update() -> None:
     known = {*declared.models(declared.MODULES + declared.REAL), *pretrained.MODELS}
     merged = {name: one for name, one in results().items() if name in known}
     for path in sorted(KEPT.glob("*.json")):
@@ -108,7 +108,3 @@ def main() -> None:
     RESULTS.write_text("{\n" + ",\n".join(lines) + "\n}\n")
     PAGE.write_text(page())
     print("\n".join(missing()) or f"{RESULTS.name} and {PAGE.name} are up to date")
-
-
-if __name__ == "__main__":
-    main()

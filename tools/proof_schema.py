@@ -1,8 +1,7 @@
-"""Prints the JSON Schema of polyshare.json, and of the files that `polyshare prove` writes."""
+"""The JSON Schema of polyshare.json, and of the files that `polyshare prove` writes."""
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import msgspec
@@ -22,7 +21,3 @@ def schema() -> dict[str, Any]:
         **reference,
         "$defs": components,
     }
-
-
-if __name__ == "__main__":
-    print(json.dumps(schema(), indent=2))

@@ -1,0 +1,29 @@
+"""`python -m tools.generate` writes the files that are derived from Python code. A test fails for each stale one."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from polyshare.events import ROUTES
+from tests.support import verdicts
+from tests.support.paths import ROOT
+from tools import openapi, proof_schema, references, translation_matrix
+
+
+def main() -> None:
+    _write_json(ROOT / "docs/openapi.json", openapi.document())
+    _write_json(ROOT / "docs/proof.schema.json", proof_schema.schema())
+    _write_json(ROOT / "infra/terraform/modules/eventing/routes.json", ROUTES)
+    _write_json(verdicts.FILE, verdicts.verdicts(), indent=1)
+    for name, page in references.pages().items():
+        (references.FOLDER / name).write_text(page, "utf-8")
+    translation_matrix.update()
+
+
+def _write_json(path: Path, content: object, indent: int = 2) -> None:
+    path.write_text(json.dumps(content, indent=indent, ensure_ascii=False) + "\n", "utf-8")
+
+
+if __name__ == "__main__":
+    main()
