@@ -10,14 +10,18 @@ import sys
 from collections.abc import Sequence
 from importlib import import_module
 from io import TextIOWrapper
+from typing import NamedTuple
 
 import click
 
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided
 
+FAILED = 1
+UNDECIDED = 2
 USAGE = 64
 INTERRUPTED = 130
+_EXTRA_OF_PACKAGE = {"mlflow": "mlflow", "fsspec": "files"}
 
 _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     "Start": {
@@ -147,47 +151,62 @@ def main(arguments: Sequence[str] | None = None) -> int:
             _echo_error("usage", error.format_message())
         error.show()
         return USAGE
-    except click.ClickException as error:
-        return _fail(as_json, "invalid", error.format_message(), 1)
     except (KeyboardInterrupt, click.Abort):
         echo("interrupted: run the same command again to continue", err=True)
         return INTERRUPTED
-    except (Unavailable, Undecided, Misconfigured) as error:
-        return _fail(as_json, error.slug, error.message, 2)
-    except PolyshareError as error:
-        return _fail(as_json, error.slug, error.message, 1)
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # the reader of our output closed it
-        return 1
-    except ModuleNotFoundError as error:
-        return _fail(as_json, "missing-extra", _missing_extra(arguments, error), 2)
-    except OSError as error:
-        if os.environ.get("POLYSHARE_DEBUG"):
-            raise
-        where = f"{error.filename}: " if error.filename else ""
-        return _fail(as_json, "system", f"{where}{error.strerror or error}", 1)
+        return FAILED
     except Exception as error:
-        if os.environ.get("POLYSHARE_DEBUG"):
+        failure = _failure_of(error, arguments)
+        if failure.slug in ("system", "internal") and os.environ.get("POLYSHARE_DEBUG"):
             raise
-        message = f"unexpected {type(error).__name__}: {error}; set POLYSHARE_DEBUG=1 to see the traceback"
-        return _fail(as_json, "internal", message, 1)
+        _print_failure(failure, as_json)
+        return failure.exit_code
+
+
+class _Failure(NamedTuple):
+    slug: str
+    message: str
+    exit_code: int
+
+
+def _failure_of(error: Exception, arguments: Sequence[str]) -> _Failure:
+    if isinstance(error, click.ClickException):
+        return _Failure("invalid", error.format_message(), FAILED)
+    if isinstance(error, Unavailable | Undecided | Misconfigured):
+        return _Failure(error.slug, error.message, UNDECIDED)
+    if isinstance(error, PolyshareError):
+        return _Failure(error.slug, error.message, FAILED)
+    if isinstance(error, ModuleNotFoundError):
+        return _Failure("missing-extra", _missing_extra(arguments, error), UNDECIDED)
+    if isinstance(error, OSError):
+        where = f"{error.filename}: " if error.filename else ""
+        return _Failure("system", f"{where}{error.strerror or error}", FAILED)
+    message = f"unexpected {type(error).__name__}: {error}; set POLYSHARE_DEBUG=1 to see the traceback"
+    return _Failure("internal", message, FAILED)
 
 
 def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
     command = next((word for word in arguments if not word.startswith("-")), "")
-    extra = "cluster" if "--cluster" in arguments else "ledger" if command == "ledger" else "embedded"
-    extra = {"mlflow": "mlflow", "fsspec": "files"}.get(error.name or "", extra)
+    if error.name in _EXTRA_OF_PACKAGE:
+        extra = _EXTRA_OF_PACKAGE[error.name]
+    elif "--cluster" in arguments:
+        extra = "cluster"
+    elif command == "ledger":
+        extra = "ledger"
+    else:
+        extra = "embedded"
     return f"`polyshare {command}` needs the package {error.name}: run  pip install 'polyshare[{extra}]'"
 
 
-def _fail(as_json: bool, slug: str, message: str, code: int) -> int:
+def _print_failure(failure: _Failure, as_json: bool) -> None:
     if as_json:
-        _echo_error(slug, message)
-    first, *more = message.split("\n")
+        _echo_error(failure.slug, failure.message)
+    first, *more = failure.message.split("\n")
     echo(f"{style('error', fg='red', bold=True)}: {first}", err=True)
     for line in more:
         echo(f"  {line}", err=True)
-    return code
 
 
 def _echo_error(slug: str, message: str) -> None:

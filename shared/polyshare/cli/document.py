@@ -60,7 +60,9 @@ def print_lineage(relatives: Sequence[Relative], address: str) -> None:
         seen.add(at)
         named = "" if role in ("", "dataset", "model") else f"{role}: "  # those two are the kind, which follows
         text = describe(relative) if relative is not None else at
-        echo(first + named + text + ("  (see above)" if again else ""))
+        if again:
+            text += "  (see above)"
+        echo(first + named + text)
         if relative is not None and not again:
             inputs = list(zip(relative.parents, relative.roles, strict=True))
             branches = [(parent, role, f"{rest}├─ ", f"{rest}│  ") for parent, role in inputs]

@@ -177,8 +177,10 @@ def next_page(command: str, *arguments: str | None, **options: object) -> None:
     """Suggest the command for the next page. Arguments and options that are None are left out."""
     words = [command, *filter(None, arguments)]
     for name, value in options.items():
-        for one in value if isinstance(value, tuple) else (value,):
-            words += [f"--{name}", str(one)] if one is not None else []
+        values = value if isinstance(value, tuple) else (value,)
+        for one in values:
+            if one is not None:
+                words += [f"--{name}", str(one)]
     following(f"polyshare {shlex.join(words)}")
 
 
@@ -193,4 +195,6 @@ def when(at: float) -> str:
 
 def label(organisation: str | None, name: str | None, version: int | None, otherwise: str) -> str:
     """`org/name@version`, or `otherwise` for an asset without a name. An upload has no version yet."""
-    return f"{organisation}/{name}" + (f"@{version}" if version else "") if name else otherwise
+    if not name:
+        return otherwise
+    return f"{organisation}/{name}@{version}" if version else f"{organisation}/{name}"

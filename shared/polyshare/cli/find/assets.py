@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
 import click
 
+from polyshare.api import Listed
 from polyshare.cli.document import describe, print_document, print_lineage
 from polyshare.cli.output import Output, cut, echo, fields, following, heading, label, next_page, table, when, with_json
 from polyshare.domain.manifest import LIST
@@ -55,18 +57,7 @@ def list_(
             echo("none")
             return
         columns = list(dict.fromkeys(field for a in found.assets for field in a.fields))
-        rows = [
-            (
-                label(a.organisation, a.name, a.version, f"of {a.translation_of}" if a.translation_of else "(unnamed)"),
-                a.kind.replace("_", " "),
-                "revoked" if a.revoked else "erased" if a.erased else a.state,
-                a.visibility,
-                when(a.created),
-                a.id,
-                *(a.labelled_fields().get(field, "–") for field in columns),
-            )
-            for a in found.assets
-        ]
+        rows = [_row(asset, columns) for asset in found.assets]
         table(["NAME", "KIND", "STATE", "VISIBILITY", "REGISTERED", "ID", *columns], rows)
         if found.cursor:
             next_page("list", words, **chosen, cursor=found.cursor)
@@ -74,6 +65,20 @@ def list_(
             cut(f"a sorted list has only its first {len(rows)} assets; narrow it with --where")
 
     out.answer(found, print_text)
+
+
+def _row(asset: Listed, columns: Sequence[str]) -> list[str]:
+    """An asset's line in the list. `columns` are the fields of metadata that the search named."""
+    unnamed = f"of {asset.translation_of}" if asset.translation_of else "(unnamed)"
+    name = label(asset.organisation, asset.name, asset.version, unnamed)
+    if asset.revoked:
+        state = "revoked"
+    elif asset.erased:
+        state = "erased"
+    else:
+        state = asset.state
+    values = [asset.labelled_fields().get(field, "–") for field in columns]
+    return [name, asset.kind.replace("_", " "), state, asset.visibility, when(asset.created), asset.id, *values]
 
 
 @click.command()

@@ -19,6 +19,7 @@ from polyshare.errors import printable
 if TYPE_CHECKING:
     from polyshare.client import Client
 
+_LOG_LINES = 20
 _GOOD = ("registered", "trained", "translated")
 
 
@@ -103,7 +104,7 @@ def _now(found: Status) -> str:
     queue = f", place {found.position} in the queue" if found.position else ""
     log = _metrics(found) or found.log_tail.rstrip().rpartition("\n")[2][:100]
     state = escape(printable(found.state + queue))
-    return state + (f"  [dim]{escape(printable(log))}[/dim]" if log else "")
+    return f"{state}  [dim]{escape(printable(log))}[/dim]" if log else state
 
 
 def _metrics(found: Status) -> str:
@@ -113,8 +114,7 @@ def _metrics(found: Status) -> str:
 
 def _print(found: Status) -> None:
     name = label(found.organisation, found.name, found.version, found.id)
-    colour = "red" if found.state == "failed" else "green" if found.finished else "yellow"
-    echo(f"{name}  {found.kind.replace('_', ' ')}  {style(found.state, fg=colour, bold=True)}")
+    echo(f"{name}  {found.kind.replace('_', ' ')}  {style(found.state, fg=_colour(found), bold=True)}")
     started = found.stages[0].at if found.stages else time.time()
     for stage in found.stages:
         detail = f"  {stage.detail}" if stage.detail else ""
@@ -124,28 +124,46 @@ def _print(found: Status) -> None:
     _print_outcome(found)
 
 
+def _colour(found: Status) -> str:
+    if found.state == "failed":
+        return "red"
+    return "green" if found.finished else "yellow"
+
+
 def _print_outcome(found: Status) -> None:
+    _print_withdrawal(found)
+    _print_job(found)
+    contract = found.address
+    if contract and not found.anchored:
+        contract += "  (not on the ledger yet)"
+    fields([("id", found.id), ("contract", contract), ("translation", found.translation)])
+    _suggest_next_command(found)
+
+
+def _print_withdrawal(found: Status) -> None:
     if found.revoked:
         echo(style("REVOKED", fg="red", bold=True) + f": polyshare show {found.id}")
     elif found.sources_revoked:
         echo(style("made from a REVOKED asset", fg="red", bold=True) + f": polyshare lineage {found.id}")
     if found.erased:
-        echo(f"its files were erased; the erasure is {'complete' if found.erasure_complete else 'not complete yet'}")
-    if found.state == "failed":
+        progress = "complete" if found.erasure_complete else "not complete yet"
+        echo(f"its files were erased; the erasure is {progress}")
+
+
+def _print_job(found: Status) -> None:
+    """The reason of a failure, or how far a running job is."""
+    has_failed = found.state == "failed"
+    if has_failed:
         echo(f"{style('failed', fg='red', bold=True)}: {found.reason}")
     if _metrics(found) and not found.finished:
         echo(_metrics(found))
-    if found.log_tail and (found.state == "failed" or not found.finished):
+    if found.log_tail and (has_failed or not found.finished):
         echo(style("end of the log:", dim=True))
-        for line in found.log_tail.rstrip().splitlines()[-20:]:
+        for line in found.log_tail.rstrip().splitlines()[-_LOG_LINES:]:
             echo(f"  {line.expandtabs()}")
-    fields(
-        [
-            ("id", found.id),
-            ("contract", found.address and found.address + ("" if found.anchored else "  (not on the ledger yet)")),
-            ("translation", found.translation),
-        ]
-    )
+
+
+def _suggest_next_command(found: Status) -> None:
     if not found.finished:
         following(f"polyshare status {found.id} --follow")
     elif found.report and found.state == "failed":

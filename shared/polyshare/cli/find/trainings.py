@@ -80,7 +80,8 @@ def _news(client: Client, ref: str) -> Iterator[str]:
     seen: list[str] = []
     while True:
         status = client.status(ref, patience=60)
-        lines = (client.log(status.id) if status.finished else status.log_tail).splitlines(keepends=True)
+        text = client.log(status.id) if status.finished else status.log_tail
+        lines = text.splitlines(keepends=True)
         if lines and not status.finished and not lines[-1].endswith("\n"):
             lines.pop()  # it is still being written
         new = _after(seen, lines)
@@ -95,7 +96,9 @@ def _news(client: Client, ref: str) -> Iterator[str]:
 
 def _after(seen: list[str], lines: list[str]) -> list[str]:
     """The lines that follow the seen ones, whose beginning may be cut off in either list."""
-    for start in range(len(lines) - len(seen), -1, -1) if seen else ():
+    if not seen:
+        return lines
+    for start in range(len(lines) - len(seen), -1, -1):
         if lines[start : start + len(seen)] == seen:
             return lines[start + len(seen) :]
     for common in range(min(len(seen), len(lines)), 0, -1):

@@ -234,9 +234,10 @@ def _change(
     with _registry(rpc, trust_root) as (node, root):
         steps = find(node, root.registry, signer.address)
         _announce(out, node, signer, steps, yes)
-        for step in steps if yes else ():
-            out.note(f"  {step.what} …")
-            send(node, signer, root.chain_id, step)
+        if yes:
+            for step in steps:
+                out.note(f"  {step.what} …")
+                send(node, signer, root.chain_id, step)
     out.answer(_done(steps, yes), lambda: None)
 
 

@@ -318,12 +318,10 @@ def _parameter(text: str) -> Scalar:
 def print_registered(registered: Registered, then: str | None = None) -> None:
     name = label(registered.organisation, registered.name, registered.version, registered.organisation)
     echo(f"{style('registered', fg='green', bold=True)} {registered.kind.replace('_', ' ')} {name}")
-    fields(
-        [
-            ("id", registered.id),
-            ("contract", registered.address + ("" if registered.anchored else "  (not on the ledger yet)")),
-        ]
-    )
+    contract = registered.address
+    if not registered.anchored:
+        contract += "  (not on the ledger yet)"
+    fields([("id", registered.id), ("contract", contract)])
     if then is not None:
         following(then)
 

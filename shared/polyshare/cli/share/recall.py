@@ -50,7 +50,9 @@ def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
     with out.client() as client:
         if yes is None:
             asset = client.status(ref)
-            what = printable(ref) + (" and its translations" if asset.translation else "")
+            what = printable(ref)
+            if asset.translation:
+                what += " and its translations"
             try:
                 yes = click.prompt(f"This can't be undone. Type {asset.id} to erase {what}", err=True)
             except click.Abort as error:
@@ -90,5 +92,7 @@ def _print(found: Governed) -> None:
 
 
 def _of(one: Descendant) -> str:
-    marks = ["revoked"] * one.revoked + ["erased"] * one.erased
-    return ", ".join(marks) or ("in use" if one.governable else f"in use: ask {one.organisation} to revoke it")
+    marks = {"revoked": one.revoked, "erased": one.erased}
+    if withdrawn := [mark for mark, applies in marks.items() if applies]:
+        return ", ".join(withdrawn)
+    return "in use" if one.governable else f"in use: ask {one.organisation} to revoke it"

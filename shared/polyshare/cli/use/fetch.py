@@ -32,7 +32,10 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
     """
     with out.client() as client:
         document = client.document(ref)
-        folder = output or Path((document.name or document.id) + ("" if part == "main" else f"-{part}"))
+        name = document.name or document.id
+        if part != "main":
+            name += f"-{part}"
+        folder = output or Path(name)
         fetched = client.fetch(document, folder, paths=paths, part=part, force=force, progress=out.progress)
     document = fetched.document or document
     answer = {
@@ -48,7 +51,8 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
 
     def print_text() -> None:
         kept = f", {fetched.kept} of them already present" if fetched.kept else ""
-        kept += f", {fetched.removed} of another version removed" if fetched.removed else ""
+        if fetched.removed:
+            kept += f", {fetched.removed} of another version removed"
         count = f"{fetched.files} file{'s' * (fetched.files != 1)}"
         echo(f"{style('fetched', fg='green', bold=True)} {count}, {fetched.bytes:,} bytes{kept}: {folder}/")
         for path in fetched.replaced:

@@ -11,7 +11,8 @@ import click
 
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.domain import decoding
-from polyshare.errors import Invalid
+from polyshare.errors import Invalid, Misconfigured
+from polyshare.verify import ProofSource, node_source
 
 if TYPE_CHECKING:
     from polyshare.api import Disclosure
@@ -48,8 +49,6 @@ def verify(
     Exit code 0: verified; 1: refuted or revoked; 2: something could not be checked.
     """
     from polyshare.cli.use.trust import is_first_use, pinned, read_trust
-    from polyshare.errors import Misconfigured
-    from polyshare.verify import node_source
     from polyshare.verify import verify as check
 
     root = read_trust(trust) if trust else pinned()
@@ -57,25 +56,35 @@ def verify(
     if client is not None and root is not None and root == client.profile.trust_root():
         root = client.trusted().trust_root()
     disclosure = None if proof else _disclosure(path)
-    if root is None and (rpc or disclosure is not None):
-        raise Misconfigured("this needs a trust root: pass --trust, or run polyshare trust pin")
-    if root is not None and disclosure is not None:
+    if disclosure is not None:
         from polyshare.verify.disclosure import verify_disclosure
 
-        report = verify_disclosure(disclosure, root, path=str(path), allow_revoked=allow_revoked)
-        return _answer(out, report, not trust and is_first_use())
-    source = node_source(rpc, root) if rpc and root else client.proofs() if client else None
-    report = check(
-        path,
-        root,
-        client=client,
-        source=source,
-        proof=proof,
-        progress=out.progress,
-        partial=partial,
-        allow_revoked=allow_revoked,
-    )
+        report = verify_disclosure(disclosure, _required(root), path=str(path), allow_revoked=allow_revoked)
+    else:
+        report = check(
+            path,
+            root,
+            client=client,
+            source=_source_of_proofs(rpc, root, client),
+            proof=proof,
+            progress=out.progress,
+            partial=partial,
+            allow_revoked=allow_revoked,
+        )
     return _answer(out, report, not trust and is_first_use())
+
+
+def _source_of_proofs(rpc: str | None, root: TrustRoot | None, client: Client | None) -> ProofSource | None:
+    """The node that the user named, else the registry, if there is one."""
+    if rpc:
+        return node_source(rpc, _required(root))
+    return client.proofs() if client else None
+
+
+def _required(root: TrustRoot | None) -> TrustRoot:
+    if root is None:
+        raise Misconfigured("this needs a trust root: pass --trust, or run polyshare trust pin")
+    return root
 
 
 @click.command()
@@ -215,9 +224,14 @@ def _answer(out: Output, report: Report, first_use: bool) -> int:
     return report.exit_code
 
 
+def _colour(report: Report) -> str:
+    if report.exit_code == 1:
+        return "red"
+    return "green" if report.summary == "VERIFIED" else "yellow"
+
+
 def _print_report(report: Report) -> None:
-    colour = "red" if report.exit_code == 1 else "green" if report.summary == "VERIFIED" else "yellow"
-    echo(style(report.summary, fg=colour, bold=True))
+    echo(style(report.summary, fg=_colour(report), bold=True))
     echo(f"{report.path}  {style(report.subject, bold=True)}" if report.subject else report.path)
     width = max((len(claim.label) for claim in report.claims), default=0)
     for claim in report.claims:
@@ -225,4 +239,6 @@ def _print_report(report: Report) -> None:
         echo(f"  {style(mark, fg=colour)} {claim.label:<{width}}  {claim.detail}")
     counts = [(outcome, sum(claim.outcome == outcome for claim in report.claims)) for outcome in _MARKS]
     summary = ", ".join(f"{count} {outcome}" for outcome, count in counts if count)
-    echo(summary + (f"; vouched for by {report.vouched}" if report.vouched else ""))
+    if report.vouched:
+        summary += f"; vouched for by {report.vouched}"
+    echo(summary)
