@@ -44,7 +44,9 @@ def append(
     """Add an event, which is sent after the transaction commits. `trace` defaults to the current trace."""
     now = ports.clock.now()
     values = {"id": ports.new_id(), "type": type, "subject": subject, "data": dict(data or {}), "at": now, "due": now}
-    connection.execute(outbox.insert(), values | ({"traceparent": trace} if trace else {}))
+    if trace:
+        values["traceparent"] = trace
+    connection.execute(outbox.insert(), values)
 
 
 def put_back(connection: sa.Connection, event: Event, *, due: float) -> None:
@@ -53,7 +55,8 @@ def put_back(connection: sa.Connection, event: Event, *, due: float) -> None:
     again = outbox.update().where(outbox.c.id == event.id).values(due=due, attempts=outbox.c.attempts + 1)
     if connection.execute(again).rowcount == 0:
         values = {"id": event.id, "type": event.type, "subject": event.subject, "data": dict(event.data)}
-        values |= {"traceparent": event.traceparent} if event.traceparent else {}
+        if event.traceparent:
+            values["traceparent"] = event.traceparent
         connection.execute(outbox.insert().values(**values, at=event.time or due, due=due))
 
 

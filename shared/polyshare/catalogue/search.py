@@ -154,7 +154,9 @@ def _equals(
         same.append(number.is_not_distinct_from(condition.number))
     elif not condition.quoted:  # None is null, and (8,4) is [8, 4]
         same.append(text == _text(read_parameter(value)))
-        same += [tight.in_([f"({packed[1:-1]})", f"[{packed[1:-1]}]"])] if value.startswith(("(", "[")) else []
+        if value.startswith(("(", "[")):
+            items = packed[1:-1]
+            same.append(tight.in_([f"({items})", f"[{items}]"]))
     if field_name(condition.name) in LISTS:
         same.append(("," + tight + ",").icontains(f",{packed},", autoescape=True))
     return sa.or_(*same)
@@ -162,4 +164,5 @@ def _equals(
 
 def _text(value: object) -> str:
     """Text itself; true, false, null and numbers as in JSON."""
-    return (value if isinstance(value, str) else json.dumps(value)).replace("\0", " ")[:200]
+    text = value if isinstance(value, str) else json.dumps(value)
+    return text.replace("\0", " ")[:200]

@@ -79,8 +79,15 @@ class Digest(msgspec.Struct, frozen=True, order=True, gc=False):
 
     def check_parts(self, parts: Sequence[bytes]) -> None:
         """Raises Mismatch unless these are the digests of the file's parts."""
-        if len(parts) != self.parts or (parts[0] != self.sha256 if self.parts == 1 else root(parts) != self.parts_root):
+        if not self._has_parts(parts):
             raise Mismatch(f"the {len(parts)} part digests are not those of {self}")
+
+    def _has_parts(self, parts: Sequence[bytes]) -> bool:
+        if len(parts) != self.parts:
+            return False
+        if self.parts == 1:
+            return parts[0] == self.sha256
+        return root(parts) == self.parts_root
 
 
 class Hashed(msgspec.Struct, frozen=True, gc=False):

@@ -7,6 +7,7 @@ hashed in sorted order, so OpenZeppelin's MerkleProof can verify a proof. The do
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -30,6 +31,7 @@ Scalar = str | int | float | bool | None
 SCHEMA = 1
 FEWEST_LEAVES = 16  # padding hides the number of fields
 MOST_FIELDS = 256
+_LONGEST_NAME = 128  # bytes
 LONGEST_VALUE = 16_384  # bytes of RFC 8785
 DATA_REPORT = "data_report"  # the field of a training's result that says how its data were read
 MAX_NUMBER = 2**53  # exclusive; JSON parsers round larger integers
@@ -53,29 +55,42 @@ def check_fields(fields: Mapping[str, object]) -> dict[str, Scalar]:
         raise Invalid(f"metadata has at most {MOST_FIELDS} fields, not {len(fields)}")
     checked: dict[str, Scalar] = {}
     for name, value in fields.items():
-        if not isinstance(name, str) or not 0 < len(name.encode(errors="replace")) <= 128 or not name.isprintable():
-            raise Invalid(f"metadata field name {str(name)[:100]!r} is not 1 to 128 bytes of printable text")
-        if isinstance(value, bool) or value is None or isinstance(value, str):
-            checked[name] = value
-        elif isinstance(value, int):
-            if abs(value) >= MAX_NUMBER:
-                raise Invalid(f"metadata field {name!r} is beyond ±2^53, the limit of JSON numbers: write it as text")
-            checked[name] = value
-        elif isinstance(value, float):
-            if value != value or value in (float("inf"), float("-inf")):
-                raise Invalid(f"metadata field {name!r} is not a finite number: write it as text")
-            if value.is_integer() and abs(value) >= MAX_NUMBER:
-                raise Invalid(f"metadata field {name!r} is beyond ±2^53: write it as text")
-            checked[name] = value
-        else:
-            raise Invalid(f"metadata field {name!r} is nested: it must be flat, so write it as text")
-        try:
-            encoded = rfc8785.dumps(checked[name])
-        except (rfc8785.CanonicalizationError, UnicodeError) as error:
-            raise Invalid(f"metadata field {name!r} has no canonical JSON form: {error}") from error
-        if len(encoded) > LONGEST_VALUE:
-            raise Invalid(f"metadata field {name!r} is longer than {LONGEST_VALUE} bytes: put it in a file")
+        _check_name(name)
+        checked[name] = _scalar(name, value)
+        _check_encoding(name, checked[name])
     return checked
+
+
+def _check_name(name: object) -> None:
+    is_text = isinstance(name, str) and name.isprintable()
+    if not is_text or not 0 < len(str(name).encode()) <= _LONGEST_NAME:
+        raise Invalid(f"metadata field name {str(name)[:100]!r} is not 1 to {_LONGEST_NAME} bytes of printable text")
+
+
+def _scalar(name: str, value: object) -> Scalar:
+    """The value, if JSON can hold it exactly."""
+    if value is None or isinstance(value, bool | str):
+        return value
+    if isinstance(value, int):
+        if abs(value) >= MAX_NUMBER:
+            raise Invalid(f"metadata field {name!r} is beyond ±2^53, the limit of JSON numbers: write it as text")
+        return value
+    if isinstance(value, float):
+        if not math.isfinite(value):
+            raise Invalid(f"metadata field {name!r} is not a finite number: write it as text")
+        if abs(value) >= MAX_NUMBER:
+            raise Invalid(f"metadata field {name!r} is beyond ±2^53: write it as text")
+        return value
+    raise Invalid(f"metadata field {name!r} is nested: it must be flat, so write it as text")
+
+
+def _check_encoding(name: str, value: Scalar) -> None:
+    try:
+        encoded = rfc8785.dumps(value)
+    except (rfc8785.CanonicalizationError, UnicodeError) as error:
+        raise Invalid(f"metadata field {name!r} has no canonical JSON form: {error}") from error
+    if len(encoded) > LONGEST_VALUE:
+        raise Invalid(f"metadata field {name!r} is longer than {LONGEST_VALUE} bytes: put it in a file")
 
 
 @dataclass(frozen=True, slots=True)

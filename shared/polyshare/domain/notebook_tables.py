@@ -22,7 +22,8 @@ def table(found: Mapping[str, object] | Sequence[Mapping[str, object]]) -> str:
         names = dict.fromkeys(name for one in found for name, value in one.items() if not _is_empty(value))
         rows = ["".join(_cell("th", name) for name in names)]
         rows += ["".join(_cell("td", one.get(name), name) for name in names) for one in found[:_ROWS]]
-        rows += [_cell("td", f"… and {len(found) - _ROWS} more")] if len(found) > _ROWS else []
+        if len(found) > _ROWS:
+            rows.append(_cell("td", f"… and {len(found) - _ROWS} more"))
     return _TABLE.format("".join(f"<tr>{row}</tr>" for row in rows))
 
 
@@ -38,7 +39,15 @@ def _cell(tag: str, value: object, name: str = "") -> str:
     elif isinstance(value, float):
         shown = f"{value:.6g}"
     else:
-        text = "" if _is_empty(value) else "\n".join(map(str, value)) if isinstance(value, list) else str(value)
-        shown = html.escape("\n".join(map(printable, text[:_CHARACTERS].split("\n"))))
-        shown += "…" if len(text) > _CHARACTERS else ""
+        shown = _escaped(value)
     return f'<{tag} style="text-align:left;vertical-align:top;white-space:pre-line">{shown}</{tag}>'
+
+
+def _escaped(value: object) -> str:
+    """A value as HTML: a line for each item of a list, and at most _CHARACTERS characters."""
+    if _is_empty(value):
+        return ""
+    text = "\n".join(map(str, value)) if isinstance(value, list) else str(value)
+    lines = [printable(line) for line in text[:_CHARACTERS].split("\n")]
+    shown = html.escape("\n".join(lines))
+    return f"{shown}…" if len(text) > _CHARACTERS else shown

@@ -41,7 +41,9 @@ class Selection:
     def __post_init__(self) -> None:
         for name in ("include", "exclude"):
             given = getattr(self, name)
-            patterns = (unicodedata.normalize("NFC", one) for one in ([given] if isinstance(given, str) else given))
+            if isinstance(given, str):
+                given = [given]
+            patterns = (unicodedata.normalize("NFC", one) for one in given)
             object.__setattr__(self, name, tuple(patterns))
 
     def takes(self, path: str) -> bool:
@@ -60,27 +62,35 @@ class Selection:
         return bool(self.exclude) and any(_matches(path, one) for one in self.exclude)
 
     def notes(self, taken: Sequence[str], left_out: Sequence[str]) -> list[str]:
-        """What a user must know of the result. Raises Invalid if `include` was meant to leave out the other files."""
-        notes = []
-        for pattern in self.include:
-            matched = [path for path in taken if _matches(path, pattern)]
-            if not matched:
-                notes.append(f"--include {pattern!r} matches no file")
-            elif not self.exclude and len(matched) < len(taken) and not any("/." in f"/{path}" for path in matched):
-                raise Invalid(f"--include {pattern!r} adds nothing: to register only these files, add --exclude '*'")
-        for pattern in self.exclude if not self.include else ():
-            if not any(_matches(path, pattern) for path in left_out):
-                notes.append(f"--exclude {pattern!r} matches no file")
+        """Notes for the user about the result. Raises Invalid if `include` was meant to leave out the other files."""
+        notes = self._idle_includes(taken) if self.include else self._idle_excludes(left_out)
         if excluded := [path for path in left_out if self.excludes(path)]:
             notes.append(f"left out by --exclude: {few(excluded)}")
         if hidden := [path for path in left_out if not self.excludes(path)]:
             notes.append(f"left out as hidden (--include keeps them): {few(hidden)}")
         return notes
 
+    def _idle_includes(self, taken: Sequence[str]) -> list[str]:
+        notes = []
+        for pattern in self.include:
+            matched = [path for path in taken if _matches(path, pattern)]
+            keeps_hidden_file = any("/." in f"/{path}" for path in matched)
+            adds_nothing = not self.exclude and not keeps_hidden_file
+            if not matched:
+                notes.append(f"--include {pattern!r} matches no file")
+            elif adds_nothing and len(matched) < len(taken):
+                raise Invalid(f"--include {pattern!r} adds nothing: to register only these files, add --exclude '*'")
+        return notes
+
+    def _idle_excludes(self, left_out: Sequence[str]) -> list[str]:
+        idle = [pattern for pattern in self.exclude if not any(_matches(path, pattern) for path in left_out)]
+        return [f"--exclude {pattern!r} matches no file" for pattern in idle]
+
 
 def few(paths: Sequence[str], most: int = 5) -> str:
     """The first paths, and the number of the others."""
-    return ", ".join(paths[:most]) + (f" and {len(paths) - most:,} more" if len(paths) > most else "")
+    named = ", ".join(paths[:most])
+    return f"{named} and {len(paths) - most:,} more" if len(paths) > most else named
 
 
 def _hidden_names(path: str) -> list[str]:

@@ -57,7 +57,9 @@ def _members(text: str) -> dict[str, float]:
     for parse, source in ((json.loads, text), (ast.literal_eval, _PRINTED.sub(r"'\1\2'", text))):
         with suppress(ValueError, SyntaxError, TypeError, OverflowError, RecursionError, MemoryError):
             found, numbers = parse(source.strip()), dict[str, float]()
-            for name, value in flatten(found) if isinstance(found, dict) else ():
+            if not isinstance(found, dict):
+                return numbers
+            for name, value in flatten(found):
                 if value is not None:
                     numbers.setdefault(name, float(value))
             return numbers

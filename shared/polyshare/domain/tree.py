@@ -95,12 +95,19 @@ def check_growth(old: int, old_root: bytes, size: int, new_root: bytes, proof: S
         if proof or old_root != new_root:
             raise Mismatch("the log has other leaves than before")
         return
-    hashes = [old_root, *proof] if old & (old - 1) == 0 else list(proof)
+    is_power_of_two = old & (old - 1) == 0  # the old tree is then a subtree, whose root the proof leaves out
+    hashes = [old_root, *proof] if is_power_of_two else list(proof)
+    if not hashes:
+        raise Mismatch("the proof is too short")
+    if _roots_of_growth(old, size, hashes) != (old_root, new_root):
+        raise Mismatch("the log has other leaves than before")
+
+
+def _roots_of_growth(old: int, size: int, hashes: Sequence[bytes]) -> tuple[bytes, bytes]:
+    """The roots of the old and the new tree, by RFC 9162, section 2.1.4.2. Raises Mismatch."""
     position, last = old - 1, size - 1
     while position % 2:
         position, last = position >> 1, last >> 1
-    if not hashes:
-        raise Mismatch("the proof is too short")
     before = after = hashes[0]
     for sibling in hashes[1:]:
         if not last:
@@ -112,8 +119,9 @@ def check_growth(old: int, old_root: bytes, size: int, new_root: bytes, proof: S
         else:
             after = _node(after, sibling)
         position, last = position >> 1, last >> 1
-    if last or before != old_root or after != new_root:
+    if last:
         raise Mismatch("the log has other leaves than before")
+    return before, after
 
 
 def check(leaf: bytes, index: int, count: int, proof: Sequence[bytes], expected: bytes) -> None:

@@ -78,7 +78,8 @@ class Target:
         """The hardware that results depend on: device, driver, architecture and level of the CPU."""
         machine = machine_class(1)
         uses_gpu = self.provider.needs_gpu or (self.gpu and not self.options.get("device_type", "").startswith("CPU"))
-        device, driver = (gpus.models() if uses_gpu else None) or (_cpu(), "none")
+        gpu = gpus.models() if uses_gpu else None
+        device, driver = gpu or (_cpu(), "none")
         return {"device": device, "driver": driver, "architecture": machine["architecture"], "cpu": machine["cpu"]}
 
 

@@ -102,7 +102,7 @@ def run(
             {"name": one.name, "file": one.path.name, "path": bench.add(one.path, f"{number}{one.path.suffix}")}
             for number, one in enumerate(inputs)
         ]
-        saved = "" if output is None else "outputs.csv" if output.suffix.lower() == ".csv" else "outputs.npz"
+        saved = "" if output is None else _name_in_sandbox(output)
         rules = _rules(model)
         options = {"inputs": files, "rules": rules, "parameters": dict(parameters), "output": saved}
         progress(f"running on {target.provider.execution}")
@@ -131,6 +131,11 @@ def _companions(model: Path) -> list[Path]:
     listed = (_rules(model).get("processing") or {}).get("files", [])
     names = {DATA, f"{model.name}.data", f"{model.name}_data", *filter(PROCESSOR.fullmatch, listed)}
     return [path for path in map(model.with_name, sorted(names)) if path.is_file()]
+
+
+def _name_in_sandbox(output: Path) -> str:
+    """The file that run.py writes. Its suffix chooses the format."""
+    return "outputs.csv" if output.suffix.lower() == ".csv" else "outputs.npz"
 
 
 def _rules(model: Path) -> dict[str, Any]:

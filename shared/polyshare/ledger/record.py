@@ -57,18 +57,29 @@ class Record:
             raise Invalid("a record's id is 16 bytes, not all zero")
         if len(self.commitment) != 32 or len(self.metadata_root) != 32:
             raise Invalid("a record's commitment and metadata root are 32 bytes each")
-        if any(len(link) != 20 for link in (*self.parents, *([self.supersedes] if self.supersedes else []))):
+        links = [*self.parents, self.supersedes] if self.supersedes else self.parents
+        if any(len(link) != 20 for link in links):
             raise Invalid("a record's links are contract addresses of 20 bytes")
         if not _FEWEST_PARENTS[self.kind] <= len(self.parents) <= MOST_PARENTS:
             raise Invalid(
                 f"a {label} has {_FEWEST_PARENTS[self.kind]} to {MOST_PARENTS} parents, not {len(self.parents)}"
             )
-        wants_environment = _OWN_FIELDS[self.kind] >= 32
-        if wants_environment != (self.environment is not None) or len(self.environment or bytes(32)) != 32:
-            raise Invalid(f"the record of a {label} has {'an environment of 32 bytes' * wants_environment or 'none'}")
-        wants_opset = _OWN_FIELDS[self.kind] == 34
-        if wants_opset != (self.opset is not None) or not 0 <= (self.opset or 0) < 2**16:
-            raise Invalid(f"the record of a {label} has {'an opset below 65536' * wants_opset or 'no opset'}")
+        self._check_environment()
+        self._check_opset()
+
+    def _check_environment(self) -> None:
+        if _OWN_FIELDS[self.kind] < 32:
+            if self.environment is not None:
+                raise Invalid(f"the record of a {self.kind.label} has no environment")
+        elif self.environment is None or len(self.environment) != 32:
+            raise Invalid(f"the record of a {self.kind.label} has an environment of 32 bytes")
+
+    def _check_opset(self) -> None:
+        if _OWN_FIELDS[self.kind] != 34:
+            if self.opset is not None:
+                raise Invalid(f"the record of a {self.kind.label} has no opset")
+        elif self.opset is None or not 0 <= self.opset < 2**16:
+            raise Invalid(f"the record of a {self.kind.label} has an opset below 65536")
 
     def encode(self) -> bytes:
         """The packed record."""

@@ -81,7 +81,9 @@ class Rpc:
         body = [{"jsonrpc": "2.0", "id": i, "method": m, "params": list(p)} for i, (m, p) in enumerate(calls)]
         answers = self.post(body if len(body) > 1 else body[0], **limits)
         try:
-            by_id = {answer["id"]: answer for answer in ([answers] if isinstance(answers, dict) else answers)}
+            if isinstance(answers, dict):
+                answers = [answers]
+            by_id = {answer["id"]: answer for answer in answers}
             ordered: list[Mapping[str, Any]] = [by_id[i] for i in range(len(body))]
             refused = [
                 (m, answer["error"]["message"])

@@ -125,7 +125,8 @@ def programs(folder: Path) -> dict[str, Path]:
     own = (*folder.glob("*.py"), *folder.glob("polyshare/**/*.py"))
     found = {path.relative_to(folder).as_posix(): path for path in own}
     shared = folder / SHARED
-    for pattern in shared.read_text("utf-8").split() if shared.is_file() else ():
+    patterns = shared.read_text("utf-8").split() if shared.is_file() else []
+    for pattern in patterns:
         if pattern.startswith("polyshare."):  # a package of the library keeps its folders
             package = Path(str(importlib.resources.files(pattern)))
             found |= {path.relative_to(package.parents[1]).as_posix(): path for path in package.rglob("*.py")}
@@ -211,7 +212,8 @@ def _files(folder: Path) -> list[tuple[str, bytes]]:
 def _parts(reference: str) -> tuple[str, str, str]:
     """Kind, name and digest of a pinned environment. The name is checked: it becomes part of a path or a command."""
     pinned = _PINNED.fullmatch(reference)
-    if pinned is None or not (_NAME if pinned[1] == "uv" else _IMAGE).fullmatch(pinned[2]):
+    valid_name = _NAME if reference.startswith("uv:") else _IMAGE
+    if pinned is None or not valid_name.fullmatch(pinned[2]):
         raise Invalid(f"{reference[:200]!r} is not pinned by its digest: resolve it first")
     return pinned[1], pinned[2], pinned[3]
 

@@ -42,7 +42,9 @@ def gpus(root: Path = _ROOT) -> tuple[Path, ...]:
     if "dxg" in found and (root / _WSL / "libcuda.so.1").exists():
         return (found["dxg"],)
     nvidia = tuple(device for name, device in found.items() if re.fullmatch(r"nvidia\d+", name))
-    return nvidia or (tuple(sorted((root / "dev/dri").glob("renderD*"))) if "kfd" in found else ())
+    if nvidia or "kfd" not in found:
+        return nvidia
+    return tuple(sorted((root / "dev/dri").glob("renderD*")))
 
 
 def granted(run: Run, chosen: tuple[Path, ...], root: Path = _ROOT) -> Run:

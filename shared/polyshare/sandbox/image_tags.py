@@ -59,7 +59,9 @@ def resolve(
     if answer.status_code in (401, 403, 404):
         basic = _credentials(host)
         closed = f"the platform's credentials for {host} can't read it" if basic else "is not public"
-        advice = "push it, or name it by digest" + ("" if basic else f"; an operator can add credentials for {host}")
+        advice = "push it, or name it by digest"
+        if not basic:
+            advice += f"; an operator can add credentials for {host}"
         raise NotFound(f"image {image} does not exist or {closed}: {advice}")
     raise Unavailable(f"registry {host} answered {answer.status_code} for image {image}, without its digest")
 

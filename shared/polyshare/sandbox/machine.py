@@ -28,8 +28,10 @@ def usable_memory(mount: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/
     files = {"": "memory.max", "memory": "memory.limit_in_bytes"}  # cgroup v2 and v1
     for line in own.read_text().splitlines():
         _, controller, path = line.split(":", 2)
+        if controller not in files:
+            continue
         group = Path(path.lstrip("/"))
-        for folder in (group, *group.parents) if controller in files else ():
+        for folder in (group, *group.parents):
             with suppress(OSError, ValueError):  # no limit
                 found.append(int((mount / controller / folder / files[controller]).read_text()))
     return min(found)

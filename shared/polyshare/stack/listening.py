@@ -32,7 +32,8 @@ def choose_port(wanted: int, *, exactly: bool) -> int:
 
     The port is reserved until this process ends, so two stacks that start at the same time choose different ports.
     """
-    for port in range(wanted, wanted + (1 if exactly else 200)):
+    attempts = 1 if exactly else 200
+    for port in range(wanted, wanted + attempts):
         if is_free(port) and _claim(port):
             return port
     if exactly:

@@ -18,13 +18,14 @@ _MOST = 5000  # records read per notification: Event Grid's largest batch
 
 def keys(subject: str, body: object, *, depth: int = 0) -> Iterator[str]:
     """Keys of the objects in a notification. `subject` is from its CloudEvent, or ""."""
-    if isinstance(body, list):
-        for item in body[:_MOST] if depth < _DEEPEST else ():
-            yield from keys("", item, depth=depth + 1)
-    elif isinstance(body, dict):
+    if depth > _DEEPEST:
+        return
+    for item in _items(body):
+        yield from keys("", item, depth=depth + 1)
+    if isinstance(body, dict):
         for adapter in ADAPTERS:
             yield from adapter(subject, body)
-        for inner in _enclosed(body) if depth < _DEEPEST else ():
+        for inner in _enclosed(body):
             yield from keys("", inner, depth=depth + 1)
 
 
@@ -33,7 +34,7 @@ def handshake(body: object) -> dict[str, str] | None:
 
     https://learn.microsoft.com/azure/event-grid/end-point-validation-event-grid-events-schema
     """
-    for item in body[:_MOST] if isinstance(body, list) else [body]:
+    for item in _items(body) or [body]:
         if _at(item, "eventType") == "Microsoft.EventGrid.SubscriptionValidationEvent":
             code = _at(item, "data", "validationCode")
             if code is not None and len(code) <= 512:
@@ -46,8 +47,7 @@ def _s3_records(subject: str, body: dict[str, Any]) -> Iterator[str]:
 
     https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
     """
-    records = body.get("Records")
-    for record in records[:_MOST] if isinstance(records, list) else ():
+    for record in _items(body.get("Records")):
         if (key := _at(record, "s3", "object", "key")) is not None:
             yield unquote_plus(key)
 
@@ -113,8 +113,7 @@ def _enclosed(body: dict[str, Any]) -> Iterator[object]:
         if isinstance(text := body.get(name), str):
             yield _json(text)
     for name in ("Messages", "Records"):
-        messages = body.get(name)
-        for item in messages[:_MOST] if isinstance(messages, list) else ():
+        for item in _items(body.get(name)):
             if isinstance(item, dict) and "s3" not in item:
                 yield item
     data = _at(body, "message", "data")
@@ -123,6 +122,11 @@ def _enclosed(body: dict[str, Any]) -> Iterator[object]:
             yield _json(base64.b64decode(data, validate=True))
         except ValueError:
             return
+
+
+def _items(value: object) -> list[object]:
+    """The first items of a list. Other values have none."""
+    return value[:_MOST] if isinstance(value, list) else []
 
 
 def _json(text: str | bytes) -> object:

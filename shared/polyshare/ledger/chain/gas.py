@@ -31,7 +31,9 @@ def gas_of(entry: Entry) -> int:
         return _CREATE + _CODE * (length + 45) + calldata + _MEMORY * words + _REGISTER + supersedes
     if isinstance(entry, Result):
         return _RESULT + _BYTE * 160
-    return (_ATTESTATION if isinstance(entry, Attestation) else _REVOCATION) + _BYTE * 64
+    if isinstance(entry, Attestation):
+        return _ATTESTATION + _BYTE * 64
+    return _REVOCATION + _BYTE * 64
 
 
 def gas_of_all(entries: Entries) -> int:

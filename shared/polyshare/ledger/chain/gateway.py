@@ -84,13 +84,17 @@ def _pin(rpc: Rpc, query: _Filter) -> tuple[int, int]:
             raise Invalid("the ledger has no block with this blockHash")
         query.from_block, query.to_block, query.block_hash = block["number"], block["number"], None
     height = rpc.height()
-    first, last = (
-        int(block, 16) if block.startswith("0x") else 0 if block == "earliest" else height
-        for block in (query.from_block, query.to_block)
-    )
+    first, last = _number(query.from_block, height), _number(query.to_block, height)
     last = min(last, max(first, height))
     query.from_block, query.to_block = hex(first), hex(last)
     return first, last
+
+
+def _number(block: str, height: int) -> int:
+    """The number of a block that is given as a number or a tag, such as `latest`."""
+    if block.startswith("0x"):
+        return int(block, 16)
+    return 0 if block == "earliest" else height
 
 
 def _convert(value: object, kind: Any) -> Any:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
 
 from polyshare.api import LedgerProof, SealedHeader
 from polyshare.domain.assets import Kind
@@ -26,6 +27,7 @@ MOST_ANCESTORS = 1000
 _MAX_VERSIONS = 10  # later ones in a proof
 _MAX_CHANGES = 100  # of the validators: verifiers accept no more
 _ATTEMPTS = 20
+_EMPTY_TRIE = "0x80"
 _BATCH = 100
 _MOST_HEADERS = 99  # after a change of the validators, to confirm it
 
@@ -39,30 +41,42 @@ def prove(rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0) ->
     versions = _next_versions(rpc, trust_root, address) if address != trust_root.registry else {}
     for _ in range(_ATTEMPTS):  # the embedded chain only has the state of its newest block
         block = rpc.call("eth_getBlockByNumber", "latest", False)
-        at, slots = block["number"], [hexadecimal(RESULT), hexadecimal(REVOCATION)]
         try:
-            own = [*slots, *_more_slots(rpc, address, at, is_asset=address != trust_root.registry)]
-            calls = [("eth_getProof", (hexadecimal(one), own if one == address else slots, at)) for one in codes]
-            calls += [("eth_getProof", (hexadecimal(one), [*slots, hexadecimal(SUCCESSOR)], at)) for one in versions]
-            proofs = [
-                proof for start in range(0, len(calls), _BATCH) for proof in rpc.batch(calls[start : start + _BATCH])
-            ]
+            proofs = _account_proofs(rpc, trust_root, address, codes, versions, at=block["number"])
         except NodeRefused:
             continue
         header = Header.of_node(block)
-        tries = [proof["accountProof"] for proof in proofs]
-        tries += [slot["proof"] for proof in proofs for slot in proof["storageProof"]]
-        nodes = dict.fromkeys(
-            octets(node) for proof in tries for node in proof if node != "0x80"
-        )  # 0x80: an empty trie
         roots = {keccak256(octets(proof["accountProof"][0])) for proof in proofs}
         if header.hash == octets(block["hash"]) and roots == {header.state_root}:
             return LedgerProof(
                 block=_sealed(header),
                 changes=_changes(rpc, since, header) if header.is_sealed else [],
-                nodes=[*nodes, *dict.fromkeys((codes | versions).values())],
+                nodes=[*_trie_nodes(proofs), *dict.fromkeys((codes | versions).values())],
             )
     raise Unavailable("the ledger gets new blocks too fast to prove its state")
+
+
+def _account_proofs(
+    rpc: Rpc, trust_root: TrustRoot, address: bytes, contracts: Iterable[bytes], versions: Iterable[bytes], *, at: str
+) -> list[Any]:
+    """The node's proofs (EIP-1186) of the contracts and the next versions, each with the slots that verifiers read."""
+    slots = [hexadecimal(RESULT), hexadecimal(REVOCATION)]
+    own_slots = [*slots, *_more_slots(rpc, address, at, is_asset=address != trust_root.registry)]
+    wanted = [(one, own_slots if one == address else slots) for one in contracts]
+    wanted += [(one, [*slots, hexadecimal(SUCCESSOR)]) for one in versions]
+    calls = [("eth_getProof", (hexadecimal(one), its_slots, at)) for one, its_slots in wanted]
+    proofs = []
+    for start in range(0, len(calls), _BATCH):
+        proofs += rpc.batch(calls[start : start + _BATCH])
+    return proofs
+
+
+def _trie_nodes(proofs: Sequence[Any]) -> list[bytes]:
+    """The nodes of all proofs of accounts and slots, each once."""
+    paths = [proof["accountProof"] for proof in proofs]
+    paths += [slot["proof"] for proof in proofs for slot in proof["storageProof"]]
+    nodes = [octets(node) for path in paths for node in path if node != _EMPTY_TRIE]
+    return list(dict.fromkeys(nodes))
 
 
 def newest_header(rpc: Rpc) -> Header:

@@ -173,7 +173,9 @@ class Bubblewrap:
                 return str(fd)
 
             arguments = [str(self.binary), "--info-fd", str(info_out), *self._arguments(run, mounts, uid, pass_on)]
-            tasks = run.limits.most_tasks + (0 if uid else _own_tasks())
+            tasks = run.limits.most_tasks
+            if not uid:  # the limit counts all tasks of our user
+                tasks += _own_tasks()
             prelude = [str(uid), str(run.limits.disk_bytes), str(tasks), str(alive), HOME]
             arguments += ["--", interpreter, "-I", "-S", "-c", _INSIDE, *prelude, *command]
             cores = ",".join(map(str, sorted(run.cores)))

@@ -178,8 +178,9 @@ class Container:
                 folder.mkdir()
             uid = nobodys_uid() if os.geteuid() == 0 else 0
             writable = (*(mount.host for mount in run.mounts if mount.writable), temporary, home)
-            for folder in writable if uid else ():
-                hand_over(folder, uid)
+            if uid:
+                for folder in writable:
+                    hand_over(folder, uid)
             stack.callback(_call, self.engine, "rm", "--force", "--volumes", name)
             mounts = (*run.environment.mounts, *run.mounts, Mount(temporary, "/tmp", True), Mount(home, HOME, True))  # noqa: S108
             if run.environment.image is None:
@@ -219,7 +220,8 @@ class Container:
             f"fsize={limits.disk_bytes}:{limits.disk_bytes}",
         ]
         image = run.environment.image
-        for device in gpus.for_image(run.devices) if image else map(str, run.devices):
+        devices = gpus.for_image(run.devices) if image else map(str, run.devices)
+        for device in devices:
             arguments += ["--device", device]
         for mount in mounts:
             if mount.inside != "/sys":  # the engine mounts it
@@ -278,7 +280,9 @@ def _find(engine: Engine, image: str) -> str | None:
         return image
     name, _, digest = image.partition("@")
     listed = _call(engine, "image", "ls", "--no-trunc", "--quiet", "--filter", f"reference={name}")
-    for identity in set(listed.stdout.split()) if listed.returncode == 0 else ():
+    if listed.returncode != 0:
+        return None
+    for identity in set(listed.stdout.split()):
         if _local_digest(engine, identity) == digest:
             return identity
     return None
@@ -354,7 +358,9 @@ def _started(engine: Engine, limits: Limits, cores: Collection[int], uid: int, *
     # nproc counts per uid: pids-limit is the real limit.
     arguments += ["--ulimit", "nproc=4096:4096", "--log-driver=none"]
     if engine[0] == "podman":
-        arguments += ["--read-only-tmpfs=false", "--http-proxy=false", *([] if uid else ["--userns=keep-id"])]
+        arguments += ["--read-only-tmpfs=false", "--http-proxy=false"]
+        if not uid:
+            arguments.append("--userns=keep-id")
     arguments += ["--user", f"{uid}:{uid}" if uid else f"{os.getuid()}:{os.getgid()}"]
     if cores:
         arguments += ["--cpuset-cpus", ",".join(map(str, sorted(cores)))]

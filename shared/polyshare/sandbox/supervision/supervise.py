@@ -46,46 +46,71 @@ def supervise(
     """Wait for a job and enforce its limits; returns when all its processes have ended."""
     started = time.monotonic()
     verdict: Verdict | None = None
-    processes, disk = _Processes(limits), scratch.Meter(watched.folders, limits)
-    walk: Future[Verdict | None] | None = None  # in a thread: memory is watched while many files are counted
     killed_at = next_tail = 0.0
     enlarge_pipe(watched.output)
     with Log(log, limits.log_bytes) as kept, ThreadPoolExecutor(1) as pool:
+        usage = _Usage(watched, limits, pool)
         while watched.process.poll() is None:
             now = time.monotonic() - started
             kept.read(watched.output, min(_TICK, max(0.01, now / 2)), keep=verdict is None)
             if verdict is None:
-                verdict = _interruption(limits, now, cancelled) or processes.check(watched.first())
-                if verdict is None and walk is None and disk.is_due():
-                    walk = pool.submit(disk.check, processes.seen.pids)
-                    wait([walk], _TICK / 2)
-                if walk is not None and walk.done():
-                    verdict, walk = verdict or walk.result(), None
+                verdict = _interruption(limits, now, cancelled) or usage.check()
+                killed_at = now
                 if now >= next_tail and kept.news:
                     on_log(kept.tail())
                     next_tail = now + 1
             if verdict is not None:
-                killed_at = killed_at or now
-                watched.kill()
-                if now - killed_at > _GRACE:
-                    raise Unavailable(
-                        f"a job (PID {watched.process.pid}) did not die within {_GRACE:.0f} s of being killed: "
-                        "it may hang in the kernel; look at the machine's log"
-                    )
+                _kill(watched, waited=now - killed_at)
         kept.drain(watched.output)
         os.close(watched.output)
         if kept.news:
             on_log(kept.tail())
         seconds = time.monotonic() - started
-        verdict = verdict or disk.check()
         code = watched.process.returncode
-        last = kept.last_line()
-    if verdict is None and code != 0:
-        verdict = Verdict(
-            "failed", f"it ended with {_ending(code)}" + (f": {last}" if last else "; it printed nothing")
+        status, reason, raisable = verdict or usage.disk.check() or _exit_verdict(code, kept.last_line())
+    seen = usage.processes.seen
+    return Finished(status, reason, code, seconds, seen.cpu_seconds, seen.peak, raisable)
+
+
+def _kill(watched: Watched, *, waited: float) -> None:
+    watched.kill()
+    if waited > _GRACE:
+        raise Unavailable(
+            f"a job (PID {watched.process.pid}) did not die within {_GRACE:.0f} s of being killed: "
+            "it may hang in the kernel; look at the machine's log"
         )
-    status, reason, raisable = verdict or Verdict("done", "")
-    return Finished(status, reason, code, seconds, processes.seen.cpu_seconds, processes.seen.peak, raisable)
+
+
+def _exit_verdict(code: int, last_line: str) -> Verdict:
+    """The verdict on a job that ended by itself, within its limits."""
+    if code == 0:
+        return Verdict("done", "")
+    if last_line:
+        return Verdict("failed", f"it ended with {_ending(code)}: {last_line}")
+    return Verdict("failed", f"it ended with {_ending(code)}; it printed nothing")
+
+
+class _Usage:
+    """Samples a job's processes and folders. Files are counted in a thread, so memory is watched meanwhile."""
+
+    def __init__(self, watched: Watched, limits: Limits, pool: ThreadPoolExecutor) -> None:
+        self.processes = _Processes(limits)
+        self.disk = scratch.Meter(watched.folders, limits)
+        self._watched, self._pool = watched, pool
+        self._counting: Future[Verdict | None] | None = None
+
+    def check(self) -> Verdict | None:
+        """The verdict, if the job exceeds a limit."""
+        return self.processes.check(self._watched.first()) or self._check_disk()
+
+    def _check_disk(self) -> Verdict | None:
+        if self._counting is None and self.disk.is_due():
+            self._counting = self._pool.submit(self.disk.check, self.processes.seen.pids)
+            wait([self._counting], _TICK / 2)
+        if self._counting is None or not self._counting.done():
+            return None
+        counted, self._counting = self._counting, None
+        return counted.result()
 
 
 def _interruption(limits: Limits, now: float, cancelled: Callable[[], bool]) -> Verdict | None:

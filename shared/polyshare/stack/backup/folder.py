@@ -165,7 +165,8 @@ def locked(folder: Path, *, writing: bool) -> Iterator[None]:
         return
     with (folder / LOCK).open("a" if writing else "r") as file:
         try:
-            fcntl.flock(file, (fcntl.LOCK_EX if writing else fcntl.LOCK_SH) | fcntl.LOCK_NB)
+            kind = fcntl.LOCK_EX if writing else fcntl.LOCK_SH
+            fcntl.flock(file, kind | fcntl.LOCK_NB)
         except BlockingIOError:
             raise Conflict(f"another backup, check or restore is using {folder}: wait until it has ended") from None
         yield
@@ -181,9 +182,10 @@ def _index_of_format_3(folder: Path) -> Index:
         return {path.relative_to(bucket).as_posix(): copy_of(path) for path in paths}
 
     state = Layout(folder / STATE)
+    written = state.database if state.database.exists() else state.data
     return Index(
         registry=(read_json(state.trust_root) or {}).get("registry", ""),
-        time=(state.database if state.database.exists() else state.data).stat().st_mtime,
+        time=written.stat().st_mtime,
         state=STATE,
         files=[copy_of(path) for path in files_below(state.data)],
         objects={bucket: objects_of(folder / OBJECTS / bucket) for bucket in Bucket},

@@ -6,7 +6,7 @@ through forwarded ports, with the functions' own settings and Secrets.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from polyshare import events
 from polyshare.jobs.argo.kubernetes import PODS, SECRETS, AccountRefused, KubernetesApi, Object, kind
@@ -26,6 +26,8 @@ _BROKERS = kind("eventing.knative.dev/v1", "brokers")
 _TRIGGERS = kind("eventing.knative.dev/v1", "triggers")
 _TIMERS = kind("sources.knative.dev/v1", "pingsources")
 _WORKFLOW_TEMPLATES = kind("argoproj.io/v1alpha1", "workflowtemplates")
+_REVISION = "serving.knative.dev/revision"  # the label of a function's pods
+_DEFAULT_PORT = 8080
 _OWNER = "polyshare-ledger-owner"  # the Secret that operators delete once the contracts exist
 _TEMPLATES = ("polyshare-ingest", "polyshare-train", "polyshare-translate")
 _WAITING = {  # why a container does not start → what to do
@@ -69,31 +71,46 @@ def _functions(seen: Seen) -> Iterator[Finding]:
 def _function(seen: Seen, function: str, service: Object, revisions: Mapping[str, Object]) -> Finding:
     name, status = service["metadata"]["name"], service.get("status") or {}
     newest, ready = status.get("latestCreatedRevisionName", ""), status.get("latestReadyRevisionName")
-    mine = [pod for pod in seen.pods if pod["metadata"].get("labels", {}).get("serving.knative.dev/revision") == newest]
-    unready, why = _unready(service), ""
-    log = (
-        f"kubectl -n {seen.cluster.namespace} logs -l serving.knative.dev/revision={newest} --all-containers --tail=20"
-    )
-    mend = log
-    stuck = next(filter(None, map(_stuck, mine)), None)
-    waits = next(filter(None, (_waits_for(seen, pod) for pod in mine)), None)
-    if waits is not None:
-        why, mend = waits, f"fix this dependency; {log}"
-    elif stuck is not None:
-        why, mend = stuck[0], f"{stuck[1]}; {log}"
-    elif unready and (secret := _missing_secret(seen, service)):
-        why, mend = f"it mounts {secret}, which does not exist", f"create {secret}"
-    elif unready and newest in revisions and _unready(revisions[newest]):
-        why = f"revision {newest}: {_unready(revisions[newest])}"
-        if "image" in why.lower() and "fetch" in why.lower():
-            mend = "push the image to a registry that nodes and Knative's controller reach, and name it by digest"
-        elif _missed_deadline(revisions[newest]):
-            mend = "run terraform apply again: it replaces a revision that did not start in time"
-    if unready or waits or stuck:
-        serving = f"; {ready} still serves" if ready and ready != newest else ""
-        return Finding(f"function {function}", False, f"service {name}: {why or unready}{serving}", mend)
-    running = sum(pod["status"].get("phase") == "Running" for pod in mine)
-    return Finding(f"function {function}", True, f"{newest}, {running or 'no'} pod{'' if running == 1 else 's'}")
+    pods = [pod for pod in seen.pods if pod["metadata"].get("labels", {}).get(_REVISION) == newest]
+    log = f"kubectl -n {seen.cluster.namespace} logs -l {_REVISION}={newest} --all-containers --tail=20"
+    fault = _fault_of_pods(seen, pods, log) or _fault_of_service(seen, service, revisions.get(newest), log)
+    if fault is None:
+        running = sum(pod["status"].get("phase") == "Running" for pod in pods)
+        counted = "1 pod" if running == 1 else f"{running or 'no'} pods"
+        return Finding(f"function {function}", True, f"{newest}, {counted}")
+    why, mend = fault
+    if ready and ready != newest:
+        why += f"; {ready} still serves"
+    return Finding(f"function {function}", False, f"service {name}: {why}", mend)
+
+
+def _fault_of_pods(seen: Seen, pods: Sequence[Object], log: str) -> tuple[str, str] | None:
+    """Why a function's pod is not ready, and the remedy. `log` is the command that prints its log."""
+    for pod in pods:
+        if waits := _waits_for(seen, pod):
+            return waits, f"fix this dependency; {log}"
+    for pod in pods:
+        if stuck := _stuck(pod):
+            why, mend = stuck
+            return why, f"{mend}; {log}"
+    return None
+
+
+def _fault_of_service(seen: Seen, service: Object, revision: Object | None, log: str) -> tuple[str, str] | None:
+    """Why a service or its newest revision is not ready, and the remedy."""
+    unready = _unready(service)
+    if not unready:
+        return None
+    if secret := _missing_secret(seen, service):
+        return f"it mounts {secret}, which does not exist", f"create {secret}"
+    if revision is None or not _unready(revision):
+        return unready, log
+    why = f"revision {revision['metadata']['name']}: {_unready(revision)}"
+    if "image" in why.lower() and "fetch" in why.lower():
+        return why, "push the image to a registry that nodes and Knative's controller reach, and name it by digest"
+    if _missed_deadline(revision):
+        return why, "run terraform apply again: it replaces a revision that did not start in time"
+    return why, log
 
 
 def _broker(seen: Seen) -> Iterator[Finding]:
@@ -165,19 +182,23 @@ def _pods(seen: Seen) -> Iterator[Finding]:
     """Pods that are not functions: ledger nodes, database, store."""
     for pod in seen.pods:
         labels = pod["metadata"].get("labels") or {}
-        if labels.get("app.kubernetes.io/part-of") != "polyshare" or "serving.knative.dev/revision" in labels:
+        if labels.get("app.kubernetes.io/part-of") != "polyshare" or _REVISION in labels:
             continue
         if pod["status"].get("phase") == "Succeeded":
             continue
         if labels.get("app") == "ledger-deploy" and seen.cluster.get(SECRETS, _OWNER) is None:
             continue  # after an upgrade, it never starts without the key; the check of the ledger covers the contracts
-        name, stuck = pod["metadata"]["name"], _stuck(pod)
-        ready = any(c["type"] == "Ready" and c["status"] == "True" for c in pod["status"].get("conditions") or ())
-        mend = f"kubectl -n {seen.cluster.namespace} describe pod {name}"
-        found = (
-            "ready" if ready else stuck[0] if stuck else f"is {pod['status'].get('phase', 'unknown')}, and not ready"
-        )
-        yield Finding(f"pod {name}", ready, found, f"{stuck[1]}; {mend}" if stuck else mend)
+        yield _pod(seen, pod)
+
+
+def _pod(seen: Seen, pod: Object) -> Finding:
+    name, status = pod["metadata"]["name"], pod["status"]
+    why = f"is {status.get('phase', 'unknown')}, and not ready"
+    mend = f"kubectl -n {seen.cluster.namespace} describe pod {name}"
+    if stuck := _stuck(pod):
+        why, mend = stuck[0], f"{stuck[1]}; {mend}"
+    is_ready = any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions") or ())
+    return Finding(f"pod {name}", is_ready, "ready" if is_ready else why, mend)
 
 
 def _ready(name: str, resource: Object, mend: str) -> Finding:
@@ -205,14 +226,22 @@ def _missed_deadline(revision: Object) -> bool:
 
 def _waits_for(seen: Seen, pod: Object) -> str | None:
     """The reason that a running function gives for not being ready."""
-    mine = [c for c in pod["status"].get("containerStatuses") or () if c["name"] != "queue-proxy"]
-    running = [c for c in mine if "running" in (c.get("state") or {})]
-    unready = [c for c in pod["status"].get("containerStatuses") or () if not c["ready"]]
-    if not running or not unready:
+    statuses = pod["status"].get("containerStatuses") or ()
+    if all(status["ready"] for status in statuses):
         return None
-    ports = [p for c in pod["spec"]["containers"] if c["name"] == running[0]["name"] for p in c.get("ports") or ()]
-    answer = readiness(seen.cluster, pod["metadata"]["name"], ports[0]["containerPort"] if ports else 8080)
+    running = [status["name"] for status in statuses if "running" in (status.get("state") or {})]
+    own = [name for name in running if name != "queue-proxy"]  # Knative's sidecar
+    if not own:
+        return None
+    answer = readiness(seen.cluster, pod["metadata"]["name"], _port_of(pod, own[0]))
     return answer if answer and answer != "ready" else None
+
+
+def _port_of(pod: Object, container: str) -> int:
+    for one in pod["spec"]["containers"]:
+        if one["name"] == container and one.get("ports"):
+            return int(one["ports"][0]["containerPort"])
+    return _DEFAULT_PORT
 
 
 def _missing_secret(seen: Seen, service: Object) -> str | None:

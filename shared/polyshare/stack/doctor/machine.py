@@ -46,7 +46,10 @@ def examine(layout: Layout) -> list[Finding]:
     """Check the machine, and the stack if it is running. Raises nothing: a check that fails is a finding."""
     checks: list[Callable[[Layout], Iterator[Finding]]] = [_machine, _programs, _sandbox, _gpus, _space]
     running = holder(layout) is not None
-    checks += [_processes, _functions, _store, _chain, _clock] if running else [_not_running]
+    if running:
+        checks += [_processes, _functions, _store, _chain, _clock]
+    else:
+        checks.append(_not_running)
     checks += [_database, _witnesses]
     findings: list[Finding] = []
     for check in checks:

@@ -45,7 +45,7 @@ class Address:
 
     @property
     def url(self) -> str:
-        return f"https://{self.host}" + ("" if self.port == 443 else f":{self.port}")
+        return f"https://{self.host}" if self.port == 443 else f"https://{self.host}:{self.port}"
 
 
 def service(layout: Layout, address: Address, ports: Mapping[str, int], functions_port: int) -> Service:

@@ -133,7 +133,8 @@ def _path() -> Path:
 
 
 def _systemctl(*arguments: str) -> None:
-    _run("systemctl", *([] if _is_root() else ["--user"]), *arguments)
+    scope = [] if _is_root() else ["--user"]
+    _run("systemctl", *scope, *arguments)
 
 
 def _run(*command: str) -> None:
