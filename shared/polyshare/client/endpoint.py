@@ -7,6 +7,7 @@ import secrets
 import time
 import urllib.parse
 from collections.abc import Mapping
+from functools import partial
 from typing import NamedTuple, TypeVar
 
 import httpx
@@ -19,9 +20,12 @@ from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
 from polyshare.settings import function_url
 from polyshare.transport.connections import LOCAL, Connections, body_of
+from polyshare.transport.retry import Backoff, Outage, Temporary, retry
 
 _T = TypeVar("_T")
 _BRIEF = 2.0  # seconds to wait for an unreachable server
+_BUSY = 60.0  # seconds to wait for a server that sends Retry-After
+_BACKOFF = Backoff(first=0.4, longest=4.0)
 _KINDS = {one.slug: one for one in vars(errors).values() if isinstance(one, type) and issubclass(one, PolyshareError)}
 _RETRIED = {kind.status: kind for kind in (TooManyRequests, Unavailable)}
 
@@ -83,36 +87,43 @@ class Endpoint:
         parameters = {name: value for name, value in (query or {}).items() if value is not None}
         if parameters:
             url += "?" + urllib.parse.urlencode(parameters)
-        headers = {"accept": "application/json", "accept-encoding": "identity", "user-agent": "polyshare"}
-        data = None
+        headers, data = self._headers(key), None
         if method == "POST":
             headers["content-type"] = "application/json"
             data = msgspec.json.encode({} if body is None else body)
+        started = time.monotonic()
+
+        def continues(outage: Outage) -> bool:
+            limit = max(_BUSY, patience) if outage.has_delay and patience else patience
+            return time.monotonic() + outage.pause <= started + limit
+
+        send = partial(self._send, method, url, headers, data)
+        return retry(send, _BACKOFF, continues=continues, sleep=self.connections.pause)
+
+    def _headers(self, key: str | None) -> dict[str, str]:
+        headers = {"accept": "application/json", "accept-encoding": "identity", "user-agent": "polyshare"}
         if token := self._session.token():
             headers["authorization"] = f"Bearer {token}"
         if key:
             headers["idempotency-key"] = key
         if self._trace:
             headers["traceparent"] = f"00-{self._trace}-{secrets.token_hex(8)}-01"
-        end = time.monotonic() + patience
-        last = time.monotonic() + max(60.0, patience)
-        pause = 0.2
-        while True:
-            try:
-                with self.connections.stream(method, url, headers, data) as response:
-                    reply = Reply(response.status_code, response.headers, body_of(response))
-                if reply.status < 300:
-                    return reply
-                error = _problem(reply, url)
-            except (OSError, httpx.TransportError) as failure:
-                error = _no_answer(url, failure)
-            if not isinstance(error, Unavailable):
-                raise error
-            delay = error.fields.get("delay")  # from Retry-After
-            pause = float(delay) if isinstance(delay, (int, float)) else min(2 * pause, 4.0)
-            if time.monotonic() + pause > (last if delay is not None and patience else end):
-                raise error
-            self.connections.pause(pause)
+        return headers
+
+    def _send(self, method: str, url: str, headers: Mapping[str, str], data: bytes | None) -> Reply:
+        """Send a request once. Raises Temporary if the server is unreachable or busy."""
+        try:
+            with self.connections.stream(method, url, headers, data) as response:
+                reply = Reply(response.status_code, response.headers, body_of(response))
+        except (OSError, httpx.TransportError) as failure:
+            raise Temporary(_no_answer(url, failure)) from failure
+        if reply.status < 300:
+            return reply
+        error = _problem(reply, url)
+        if not isinstance(error, Unavailable):
+            raise error
+        delay = error.fields.get("delay")  # from Retry-After
+        raise Temporary(error, delay if isinstance(delay, float) else None)
 
 
 def read(reply: Reply, kind: type[_T]) -> _T:

@@ -19,9 +19,9 @@ from polyshare.domain.hashing import Hashed, digest_bytes, part_count
 from polyshare.domain.listing import Dropped, Listed, read, write
 from polyshare.domain.manifest import LIST, Entry
 from polyshare.errors import Mismatch, Unavailable
+from polyshare.jobs.files import Part, each, input_urls, part_batches, publish
 from polyshare.jobs.outputs import output_of
 from polyshare.jobs.remote import Remote, Signed
-from polyshare.jobs.transfer import Part, batches, each, input_urls, parts_of, publish
 
 CHANNEL = "inbox"
 
@@ -66,7 +66,7 @@ class _Copy:
         """Copy the files and yield them in order."""
         whole, digests = hashlib.sha256(), list[bytes]()
         total, done = sum(file.size for file in self._files), 0
-        for batch in batches(parts_of(file.size for file in self._files)):
+        for batch in part_batches(file.size for file in self._files):
             for part, data in zip(batch, self._remote.retry(partial(self._move, batch)), strict=True):
                 file = self._files[part.file]
                 whole.update(data)

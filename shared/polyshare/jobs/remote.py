@@ -5,19 +5,24 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from functools import partial
+from typing import Any, TypeVar
 
 import httpx
 
 from polyshare.errors import Conflict, Invalid, Mismatch, Unavailable
 from polyshare.jobs.job import Job
 from polyshare.sandbox.run import never
+from polyshare.transport.retry import Backoff, Outage, Temporary, retry
 
 MOST_URLS = 500  # in one request
 _TIMEOUT = httpx.Timeout(30, read=120, write=120)
 _PATIENCE = 90.0  # seconds of retries before the attempt returns to the queue; a request alone can take longer
 _COMPLETE_PATIENCE = 3600.0  # a new attempt would take longer than most outages
+_BACKOFF = Backoff(first=0.5, longest=8.0)
 _STOP = (401, 403, 404, 409, 410)
+_LATER = (408, 425, 429)
+_T = TypeVar("_T")
 
 
 class Fenced(Conflict):
@@ -104,18 +109,16 @@ class Remote:
         if answer.status_code not in (200, 201, 204, 412):  # 412: another attempt uploaded the same bytes
             raise Unavailable(f"the store answered {answer.status_code} to a part of {what}")
 
-    def retry(self, act: Callable[[], Any]) -> Any:
-        """Call `act`, and retry it while the store does not answer."""
-        until, pause = 0.0, 0.5
-        while True:
+    def retry(self, transfer: Callable[[], _T]) -> _T:
+        """Repeat a transfer while the store does not answer. It must request its URLs itself, so they are new."""
+
+        def attempt() -> _T:
             try:
-                return act()
+                return transfer()
             except (Unavailable, httpx.TransportError) as error:
-                until = until or time.monotonic() + _PATIENCE
-                if time.monotonic() + pause > until or time.time() > self._job.deadline:
-                    raise Unavailable(f"the store does not answer: {error}") from error
-            self._sleep(pause)
-            pause = min(pause * 2, 8)
+                raise Temporary(Unavailable(f"the store does not answer: {error}")) from error
+
+        return self._patiently(attempt, _PATIENCE)
 
     def _signed(self, what: str, body: Mapping[str, Any], count: int) -> list[Signed | None]:
         answer = self._post(what, body)
@@ -125,27 +128,31 @@ class Remote:
         return [Signed.from_json(item) for item in urls]
 
     def _post(self, what: str, body: Mapping[str, Any], *, patience: float = _PATIENCE) -> Any:
+        return self._patiently(partial(self._post_once, what, body), patience)
+
+    def _post_once(self, what: str, body: Mapping[str, Any]) -> Any:
         url = f"{self._job.endpoint.rstrip('/')}/{self._job.id}/{what}"
         headers = {"Authorization": f"Bearer {self._job.token}", **self._trace}
-        until, pause = 0.0, 0.5
-        while True:
-            try:
-                answer = self._client.post(url, json=body, headers=headers, timeout=_TIMEOUT)
-            except httpx.TransportError as error:
-                problem: str = f"{type(error).__name__}: {error}"
-            else:
-                if answer.is_success:
-                    return answer.json() if answer.content else None
-                if answer.status_code in _STOP and _is_problem(answer):
-                    raise Fenced(f"{what} of job {self._job.id}: {_detail(answer)}")
-                if answer.status_code < 500 and answer.status_code not in (*_STOP, 408, 425, 429):
-                    raise Invalid(f"{what} was rejected ({answer.status_code}): {_detail(answer)}")
-                problem = f"{answer.status_code} {_detail(answer)}"
-            until = until or time.monotonic() + min(patience, self._job.deadline - time.time())
-            if time.monotonic() + pause > until:
-                raise Unavailable(f"complete_job does not accept {what} of job {self._job.id}: {problem}")
-            self._sleep(pause)
-            pause = min(pause * 2, 8)
+        refusal = f"complete_job does not accept {what} of job {self._job.id}"
+        try:
+            answer = self._client.post(url, json=body, headers=headers, timeout=_TIMEOUT)
+        except httpx.TransportError as error:
+            raise Temporary(Unavailable(f"{refusal}: {type(error).__name__}: {error}")) from error
+        if answer.is_success:
+            return answer.json() if answer.content else None
+        if answer.status_code in _STOP and _is_problem(answer):
+            raise Fenced(f"{what} of job {self._job.id}: {_detail(answer)}")
+        if answer.status_code < 500 and answer.status_code not in (*_STOP, *_LATER):
+            raise Invalid(f"{what} was rejected ({answer.status_code}): {_detail(answer)}")
+        raise Temporary(Unavailable(f"{refusal}: {answer.status_code} {_detail(answer)}"))
+
+    def _patiently(self, attempt: Callable[[], _T], patience: float) -> _T:
+        """Retry for `patience` seconds after the first failure, but not beyond the job's deadline."""
+
+        def continues(outage: Outage) -> bool:
+            return outage.seconds + outage.pause <= patience and time.time() + outage.pause <= self._job.deadline
+
+        return retry(attempt, _BACKOFF, continues=continues, sleep=self._sleep)
 
     def _sleep(self, seconds: float) -> None:
         until = time.monotonic() + seconds

@@ -14,7 +14,7 @@ import httpx
 
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.errors import Invalid, PolyshareError, Unavailable, printable
-from polyshare.jobs import contract, outputs, packages, results, sizing, transfer
+from polyshare.jobs import contract, files, outputs, packages, results, sizing
 from polyshare.jobs.ingest import ingest
 from polyshare.jobs.job import Job
 from polyshare.jobs.record import Record
@@ -356,18 +356,18 @@ class _Attempt:
 
     def _fetch(self) -> list[str]:
         self._report.stage("fetching")
-        named, files = list[str](), []
+        named, unpacked = list[str](), []
         try:
             for channel, items in (self._document.get("channels") or {}).items():
                 entries = [Entry.from_json({key: item.get(key) for key in _ENTRY}) for item in items]
                 manifest = Manifest.of(entries)
                 if manifest.is_packed:
                     work, folder = self._place.work, self._layout.channel
-                    named.extend(transfer.fetch_packed(self._remote, channel, manifest, work, folder))
+                    named.extend(files.fetch_packed(self._remote, channel, manifest, work, folder))
                 elif entries:
                     named.append(channel)
-                    files += [(channel, entry, self._layout.channel(channel) / entry.path) for entry in entries]
-            transfer.fetch(self._remote, files)
+                    unpacked += [(channel, entry, self._layout.channel(channel) / entry.path) for entry in entries]
+            files.fetch(self._remote, unpacked)
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise
@@ -405,7 +405,7 @@ class _Attempt:
         entries = list(outputs.manifest(folder, found).entries)
         if self._stopped():
             raise Fenced("the job was cancelled")
-        transfer.publish(self._remote, folder, found, entries)
+        files.publish(self._remote, folder, found, entries)
         return entries
 
     def _completion(

@@ -11,7 +11,7 @@ import hashlib
 import os
 import re
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import BinaryIO
 
@@ -21,17 +21,14 @@ from polyshare.disk.hashing import OnBytes
 from polyshare.domain.hashing import Digest, part_range
 from polyshare.errors import Mismatch, Unavailable
 from polyshare.transport.connections import Connections, body_of
+from polyshare.transport.retry import Backoff, Expired, Temporary, retry
 
 ATTEMPTS = 7  # their pauses last half a minute: the embedded store is down during a purge
 SLOWEST = 8 * 1024  # bytes a second
 _BLOCK = 1024 * 1024  # bytes per read
+_LONGEST_PAUSE = 32  # times the first pause
+_DISK_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _LATER = frozenset({400, 408, 429, 500, 502, 503, 504})
-
-
-class Expired(Unavailable):
-    """The signed URL has expired: request a new one."""
-
-    slug = "url-expired"
 
 
 def expected_parts(digest: Digest, parts: Sequence[bytes]) -> Sequence[bytes]:
@@ -67,18 +64,17 @@ def put_part(
                 yield block
                 meter.add(len(block))
 
-    for attempt in range(ATTEMPTS):
+    def send() -> None:
         meter.restart()
-        try:
-            with connections.stream("PUT", url, {**sent, "content-length": str(length)}, blocks()) as response:
-                status, code = response.status_code, _code(response)
-            if status in (200, 201, 204):
-                return
-            if status == 400 and code not in ("RequestTimeout", "ExpiredToken"):
-                raise Mismatch(f"the store rejected {what} ({code}): the file may have changed, try again")
-            raise _failure(status, code, what)
-        except (OSError, httpx.TransportError) as error:
-            _give_up_or_wait(connections, attempt, f"sending {what}", error)
+        with connections.stream("PUT", url, {**sent, "content-length": str(length)}, blocks()) as response:
+            status, code = response.status_code, _code(response)
+        if status in (200, 201, 204):
+            return
+        if status == 400 and code not in ("RequestTimeout", "ExpiredToken"):
+            raise Mismatch(f"the store rejected {what} ({code}): the file may have changed, try again")
+        raise _failure(status, code, what)
+
+    _with_retries(connections, send, f"sending {what}")
 
 
 def get_part(
@@ -104,25 +100,28 @@ def get_part(
     what, meter = f"part {part} of {what}", _Meter(length, on_bytes)
     ranged = {} if whole else {"Range": f"bytes={offset + start}-{offset + start + length - 1}"}
     was_wrong = False
-    for attempt in range(ATTEMPTS):
+
+    def receive() -> None:
+        nonlocal was_wrong
         meter.restart()
-        try:
-            with connections.stream("GET", url, {"Accept-Encoding": "identity", **headers, **ranged}) as response:
-                status = response.status_code
-                if status in (404, 416):
-                    raise Mismatch(f"the store does not have {what} (HTTP {status})")
-                if status not in (200, 206):
-                    raise _failure(status, _code(response), what)
-                if status != (200 if whole else 206):
-                    raise httpx.ProtocolError(f"the store answered {status} to a range request")
-                target.seek(start)
-                if sha256 in (None, _receive(response, target, meter)):
-                    return
-            if was_wrong or attempt + 1 == ATTEMPTS:
-                raise Mismatch(f"the store sent wrong bytes for {what}")
-            was_wrong = True
-        except (OSError, httpx.TransportError) as error:
-            _give_up_or_wait(connections, attempt, f"receiving {what}", error)
+        with connections.stream("GET", url, {"Accept-Encoding": "identity", **headers, **ranged}) as response:
+            status = response.status_code
+            if status in (404, 416):
+                raise Mismatch(f"the store does not have {what} (HTTP {status})")
+            if status not in (200, 206):
+                raise _failure(status, _code(response), what)
+            if status != (200 if whole else 206):
+                raise httpx.ProtocolError(f"the store answered {status} to a range request")
+            target.seek(start)
+            if sha256 in (None, _receive(response, target, meter)):
+                return
+        wrong = Mismatch(f"the store sent wrong bytes for {what}")
+        if was_wrong:
+            raise wrong
+        was_wrong = True
+        raise Temporary(wrong, delay=0)
+
+    _with_retries(connections, receive, f"receiving {what}")
 
 
 class _Meter:
@@ -172,13 +171,21 @@ def _code(response: httpx.Response) -> str:
     return found[1].decode() if found else ""
 
 
-def _give_up_or_wait(connections: Connections, attempt: int, what: str, error: Exception) -> None:
-    if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
-        raise Unavailable(f"{what} failed: {error.strerror}; make room and run the same command to resume") from error
-    if isinstance(error, OSError) and error.filename is not None:
-        raise error  # a local file error
-    if attempt + 1 >= ATTEMPTS:
-        raise Unavailable(
-            f"{what} failed {ATTEMPTS} times: {str(error) or type(error).__name__}. Run the same command to resume"
-        ) from error
-    connections.pause(connections.first_pause * min(4**attempt, 32))
+def _with_retries(connections: Connections, transfer: Callable[[], None], what: str) -> None:
+    """Repeat a transfer after failures of the network, but not after those of a local file."""
+
+    def attempt() -> None:
+        try:
+            transfer()
+        except (OSError, httpx.TransportError) as error:
+            if isinstance(error, OSError) and error.errno in _DISK_FULL:
+                advice = "make room and run the same command to resume"
+                raise Unavailable(f"{what} failed: {error.strerror}; {advice}") from error
+            if isinstance(error, OSError) and error.filename is not None:
+                raise
+            reason = str(error) or type(error).__name__
+            final = Unavailable(f"{what} failed {ATTEMPTS} times: {reason}. Run the same command to resume")
+            raise Temporary(final) from error
+
+    backoff = Backoff(connections.first_pause, connections.first_pause * _LONGEST_PAUSE, factor=4)
+    retry(attempt, backoff, continues=lambda outage: outage.failures < ATTEMPTS, sleep=connections.pause)

@@ -18,7 +18,6 @@ from typing import BinaryIO
 from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls
 from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files.cache import Cache
-from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.disk.hashing import OnBytes, read_small
 from polyshare.disk.packs import runs
 from polyshare.disk.progress import Progress
@@ -26,7 +25,9 @@ from polyshare.domain.hashing import part_range
 from polyshare.domain.listing import Contents, Listed, Listing
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Mismatch, Unavailable
-from polyshare.transport.transfer import Expired, expected_parts, get_part
+from polyshare.transport.pool import STREAMS, Transfers, batches
+from polyshare.transport.retry import renewing
+from polyshare.transport.transfer import expected_parts, get_part
 from polyshare.verify.document import check_listing, files_of, manifest_of
 
 _MAX_URLS = 500
@@ -102,16 +103,18 @@ class Remote:
     ) -> None:
         """As `get_part`. An expired URL is renewed in place, for the other parts too."""
         connections = self.endpoint.connections
-        for attempt in range(3):
-            try:
-                url, headers = signed.url, signed.headers
-                get_part(connections, url, headers, target, size, number, sha256, path, on_bytes, offset=offset)
-                return
-            except Expired:
-                if attempt == 2:
-                    raise
-                (renewed,) = self.ask([path])
-                signed.url, signed.headers = renewed.url, renewed.headers
+
+        def get(current: DownloadUrl) -> None:
+            get_part(
+                connections, current.url, current.headers, target, size, number, sha256, path, on_bytes, offset=offset
+            )
+
+        def renew() -> DownloadUrl:
+            (renewed,) = self.ask([path])
+            signed.url, signed.headers = renewed.url, renewed.headers
+            return signed
+
+        renewing(get, signed, renew)
 
     def unpack(self, pack: Pack, signed: DownloadUrl, buffer: BinaryIO, take: Callable[[Listed, bytes], None]) -> None:
         """Download files of a pack through a temporary file, and pass each to `take`, unchecked."""

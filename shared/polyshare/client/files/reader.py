@@ -14,7 +14,8 @@ from polyshare.domain.hashing import part_range, part_size
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import pack_path
 from polyshare.errors import Mismatch
-from polyshare.transport.transfer import Expired, expected_parts, get_part
+from polyshare.transport.retry import renewing
+from polyshare.transport.transfer import expected_parts, get_part
 
 
 class File(io.BufferedReader):
@@ -86,25 +87,15 @@ class Reader(io.RawIOBase):
         super().close()
 
     def _fetch(self, number: int) -> None:
-        for attempt in range(3):
-            try:
-                get_part(
-                    self._endpoint.connections,
-                    self._signed.url,
-                    self._signed.headers,
-                    self._file,
-                    self.size,
-                    number,
-                    self._expected[number - 1],
-                    self._entry.path,
-                    offset=self._offset,
-                )
-                self._there.add(number)
-                return
-            except Expired:
-                if attempt == 2:
-                    raise
-                self._signed = self._sign()
+        connections, sha256, path = self._endpoint.connections, self._expected[number - 1], self._entry.path
+
+        def get(signed: DownloadUrl) -> None:
+            self._signed = signed  # a renewed URL serves the other parts too
+            url, headers = signed.url, signed.headers
+            get_part(connections, url, headers, self._file, self.size, number, sha256, path, offset=self._offset)
+
+        renewing(get, self._signed, self._sign)
+        self._there.add(number)
 
     def _check_whole(self) -> None:
         """Raises Mismatch if all parts are there, and together don't have the registered SHA-256."""

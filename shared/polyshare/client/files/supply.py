@@ -17,11 +17,11 @@ from polyshare.api import AssetDocument, DownloadUrl
 from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files.download import Pack, Remote, pack_batches
 from polyshare.client.files.survey import Found, has
-from polyshare.client.files.transfers import STREAMS, Transfers
 from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
 from polyshare.domain.listing import Listed
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
+from polyshare.transport.pool import STREAMS, Transfers
 from polyshare.transport.transfer import expected_parts
 
 _NOT_SUPPLIED = Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unavailable

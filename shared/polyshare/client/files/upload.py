@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from hashlib import sha256
@@ -15,7 +15,6 @@ from polyshare.api import AskUploadUrls, PackRange, Part, Registered, SignedUrl,
 from polyshare.client.endpoint import Endpoint, read, segment
 from polyshare.client.files import pending
 from polyshare.client.files.patches import Patcher, Previous
-from polyshare.client.files.transfers import STREAMS, Transfers, batches
 from polyshare.disk.folder import Source, check_unchanged
 from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
@@ -31,12 +30,15 @@ from polyshare.errors import (
     Unavailable,
 )
 from polyshare.transport.connections import Aborted
-from polyshare.transport.transfer import Expired, put_part
+from polyshare.transport.pool import STREAMS, Transfers, batches
+from polyshare.transport.retry import renewing
+from polyshare.transport.transfer import put_part
 
 _MAX_URLS = 500  # URLs in one request
 _MAX_BYTES = 256 * 1024 * 1024  # bytes for one request for URLs: most connections send this much before the URLs expire
 _PACK_STREAMS = 4  # more are not faster: making and checking packs keeps the cores busy
 _PACKS_AT_ONCE = 8 * 1024 * 1024  # bytes in memory, for each of these streams
+_DECLARATIONS = 3  # a registration is declared again if the registry has lost its upload
 _PATIENCE = 30.0  # seconds to wait for a restarting server during a registration
 _FIRST_PATIENCE = 10.0  # seconds to wait before it: there may be no server
 
@@ -98,134 +100,109 @@ def _register(
     key: str,
     previous: Previous | None,
 ) -> Registered:
-    for attempt in range(3):
+    for attempt in range(1, _DECLARATIONS + 1):
         reply = endpoint.reply("POST", function, path, request, key=key, patience=_FIRST_PATIENCE)
         if reply.status != 202:
             return read(reply, Registered)
         uploading = read(reply, Uploading)
         try:
-            _send(endpoint, function, uploading, sources, progress, Patcher(previous))
+            _Upload(endpoint, function, uploading, progress, Patcher(previous)).send(sources)
             while reply.status == 202:  # the registry is still checking the files
                 confirm = segment(uploading.id) + "/confirm"
                 reply = endpoint.reply("POST", function, confirm, key=key, patience=_PATIENCE)
             return read(reply, Registered)
         except (Conflict, NotFound):  # a file is missing, or the upload expired
-            if attempt == 2:
+            if attempt == _DECLARATIONS:
                 raise
     raise AssertionError("the loop returns or raises")
 
 
-def _send(
-    endpoint: Endpoint,
-    function: str,
-    uploading: Uploading,
-    sources: Sequence[Source],
-    progress: Progress,
-    patcher: Patcher,
-) -> None:
-    missing = set(uploading.missing)
-    wanted = [source for source in sources if source.path in missing]
-    if len(wanted) < len(sources):
-        progress.note(f"{len(sources) - len(wanted)} of {len(sources)} files are already uploaded")
-    progress.begin("uploading", sum(source.size for source in wanted))
+@dataclass(frozen=True, slots=True)
+class _Upload:
+    """Uploads the files that the registry lacks for one registration."""
 
-    def ask(parts: Sequence[Part]) -> list[SignedUrl | None]:
-        body = AskUploadUrls(parts=list(parts))
-        answer = endpoint.call("POST", function, segment(uploading.id) + "/urls", UploadUrls, body, patience=_PATIENCE)
-        if len(answer.urls) != len(parts):
-            raise Unavailable(f"{function} answered {len(answer.urls)} URLs for {len(parts)} parts")
-        return answer.urls
+    endpoint: Endpoint
+    function: str
+    uploading: Uploading
+    progress: Progress
+    patcher: Patcher
 
-    def send(piece: _Piece, signed: SignedUrl) -> None:
-        transfers.submit(_put(endpoint, ask, piece, signed, progress))
+    def send(self, sources: Sequence[Source]) -> None:
+        missing = set(self.uploading.missing)
+        wanted = [source for source in sources if source.path in missing]
+        if len(wanted) < len(sources):
+            self.progress.note(f"{len(sources) - len(wanted)} of {len(sources)} files are already uploaded")
+        self.progress.begin("uploading", sum(source.size for source in wanted))
+        with Transfers(self.endpoint.connections) as transfers:
+            self._submit_packs(transfers, [source for source in wanted if source.files])
+            self._submit_files(transfers, [source for source in wanted if not source.files])
+        self.progress.end()
 
-    with Transfers(endpoint.connections) as transfers:
-        packs = (source for source in wanted if source.files)
-        for some in batches(packs, lambda source: source.size, max_items=_MAX_URLS, max_weight=_PACKS_AT_ONCE):
+    def _submit_packs(self, transfers: Transfers, packs: Sequence[Source]) -> None:
+        for batch in batches(packs, lambda pack: pack.size, max_items=_MAX_URLS, max_weight=_PACKS_AT_ONCE):
             transfers.drain(_PACK_STREAMS - 1)
-            transfers.submit(
-                partial(_send_packs, endpoint, ask, [(one, patcher.ranges(one)) for one in some], patcher, progress)
-            )
-        wanted = [source for source in wanted if not source.files]
-        first = [source for source in wanted if source.path in uploading.urls and source.hashed.digest.parts == 1]
-        for source in first:
-            send(_Piece(source, 1), uploading.urls[source.path])
-        sent = {source.path for source in first}
-        left = [source for source in wanted if source.path not in sent]
-        for batch in batches(_pieces(left), lambda piece: piece.length, max_items=_MAX_URLS, max_weight=_MAX_BYTES):
-            for piece, signed in zip(batch, ask([piece.to_request() for piece in batch]), strict=True):
+            transfers.submit(partial(self._send_packs, [(pack, self.patcher.ranges(pack)) for pack in batch]))
+
+    def _submit_files(self, transfers: Transfers, files: Sequence[Source]) -> None:
+        unsigned = []
+        for file in files:
+            if file.path in self.uploading.urls and file.hashed.digest.parts == 1:  # its URL came with the declaration
+                transfers.submit(partial(self._send_piece, _Piece(file, 1), self.uploading.urls[file.path]))
+            else:
+                unsigned.append(file)
+        for batch in batches(_pieces(unsigned), lambda piece: piece.length, max_items=_MAX_URLS, max_weight=_MAX_BYTES):
+            for piece, signed in zip(batch, self._urls([piece.to_request() for piece in batch]), strict=True):
                 if signed is None:
-                    progress.advance(piece.length)
+                    self.progress.advance(piece.length)
                 else:
-                    send(piece, signed)
+                    transfers.submit(partial(self._send_piece, piece, signed))
             transfers.drain(2 * STREAMS)
-    progress.end()
 
+    def _send_packs(self, packs: Sequence[tuple[Source, list[PackRange]]]) -> None:
+        """Upload packs, which are made only now."""
+        contents, parts, patched = [], [], []
+        for pack, ranges in packs:
+            data = pack.read()
+            part = Part(path=pack.path, sha256=sha256(data).hexdigest())
+            contents.append(data)
+            parts.append(part)
+            patched.append(msgspec.structs.replace(part, patch=self.patcher.patch(data, ranges)))
+        try:
+            urls = self._urls(patched)
+        except (Invalid, TooLarge):
+            urls = self._urls(parts)
+            self.patcher.is_accepted = False
+        for part, data, signed in zip(parts, contents, urls, strict=True):
+            renewing(partial(self._put_pack, data), signed, partial(self._url, part))
 
-def _send_packs(
-    endpoint: Endpoint,
-    ask: Callable[[Sequence[Part]], list[SignedUrl | None]],
-    packs: Sequence[tuple[Source, list[PackRange]]],
-    patcher: Patcher,
-    progress: Progress,
-) -> None:
-    """Upload packs, which are made only now."""
-    contents, parts, patched = [], [], []
-    for pack, ranges in packs:
-        contents.append(data := pack.read())
-        parts.append(Part(path=pack.path, sha256=sha256(data).hexdigest()))
-        patched.append(msgspec.structs.replace(parts[-1], patch=patcher.patch(data, ranges)))
-    try:
-        urls = ask(patched)
-    except (Invalid, TooLarge):
-        patcher.is_accepted, urls = False, ask(parts)
-    for part, data, signed in zip(parts, contents, urls, strict=True):
-        for attempt in range(3):
-            if signed is None:
-                progress.advance(len(data))
-                break
-            try:
-                with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
-                    file = Path(folder, "pack.tar")
-                    file.write_bytes(data)
-                    put_part(endpoint.connections, signed.url, signed.headers, file, len(data), 1, progress.advance)
-                break
-            except Expired:
-                if attempt == 2:
-                    raise
-                (signed,) = ask([part])
+    def _put_pack(self, data: bytes, signed: SignedUrl | None) -> None:
+        if signed is None:
+            self.progress.advance(len(data))
+            return
+        with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
+            file = Path(folder, "pack.tar")
+            file.write_bytes(data)
+            put_part(self.endpoint.connections, signed.url, signed.headers, file, len(data), 1, self.progress.advance)
 
+    def _send_piece(self, piece: _Piece, first: SignedUrl | None) -> None:
+        connections, file, size = self.endpoint.connections, Path(piece.source.file), piece.source.size
 
-def _put(
-    endpoint: Endpoint,
-    ask: Callable[[Sequence[Part]], list[SignedUrl | None]],
-    piece: _Piece,
-    first: SignedUrl,
-    progress: Progress,
-) -> Callable[[], None]:
-    def put() -> None:
-        signed: SignedUrl | None = first
-        for attempt in range(3):
-            if signed is None:
-                return
-            source = piece.source
-            try:
-                put_part(
-                    endpoint.connections,
-                    signed.url,
-                    signed.headers,
-                    Path(source.file),
-                    source.size,
-                    piece.part,
-                    progress.advance,
-                )
-                return
-            except Expired:
-                if attempt == 2:
-                    raise
-                signed = ask([piece.to_request()])[0]
+        def put(signed: SignedUrl | None) -> None:
+            if signed is not None:
+                put_part(connections, signed.url, signed.headers, file, size, piece.part, self.progress.advance)
 
-    return put
+        renewing(put, first, lambda: self._url(piece.to_request()))
+
+    def _url(self, part: Part) -> SignedUrl | None:
+        return self._urls([part])[0]
+
+    def _urls(self, parts: Sequence[Part]) -> list[SignedUrl | None]:
+        """A signed URL for each part, or None if the store already has the part."""
+        path, body = segment(self.uploading.id) + "/urls", AskUploadUrls(parts=list(parts))
+        answer = self.endpoint.call("POST", self.function, path, UploadUrls, body, patience=_PATIENCE)
+        if len(answer.urls) != len(parts):
+            raise Unavailable(f"{self.function} answered {len(answer.urls)} URLs for {len(parts)} parts")
+        return answer.urls
 
 
 def _pieces(sources: Sequence[Source]) -> Iterator[_Piece]:

@@ -17,7 +17,8 @@ import pytest
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes, part_range
 from polyshare.errors import Invalid, Mismatch, Unavailable
 from polyshare.transport.connections import Connections
-from polyshare.transport.transfer import ATTEMPTS, Expired, expected_parts, get_part, put_part
+from polyshare.transport.retry import Expired
+from polyshare.transport.transfer import ATTEMPTS, expected_parts, get_part, put_part
 
 DATA = bytes(range(256)) * 4096  # 1 MiB
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
 from itertools import groupby, islice
@@ -22,12 +21,12 @@ from polyshare.errors import Mismatch
 from polyshare.jobs import outputs
 from polyshare.jobs.channels import channel_files
 from polyshare.jobs.remote import MOST_URLS, Remote, Signed
+from polyshare.transport.pool import Transfers, batches
 
 _AT_ONCE = 4  # transfers
 _BATCH_BYTES = 64 * 1024 * 1024  # in memory
 _BATCH_PARTS = 256
 
-T = TypeVar("T")
 R = TypeVar("R")
 
 
@@ -57,7 +56,7 @@ def fetch(remote: Remote, files: Sequence[tuple[str, Entry, Path]]) -> None:
         return each(get, batch, input_urls(remote, batch, names))
 
     whole = {index: hashlib.sha256() for index, (_, entry, _) in enumerate(files) if entry.digest.parts > 1}
-    for batch in batches(parts_of(entry.size for _, entry, _ in files)):
+    for batch in part_batches(entry.size for _, entry, _ in files):
         for part, data in zip(batch, remote.retry(partial(download, batch)), strict=True):
             if part.file in whole:
                 whole[part.file].update(data)
@@ -124,7 +123,7 @@ def publish(remote: Remote, folder: Path, found: Sequence[outputs.Output], entri
         ]
         each(put, batch, remote.outputs(wanted))
 
-    for batch in batches(parts_of(entry.size for entry in entries)):
+    for batch in part_batches(entry.size for entry in entries):
         remote.retry(partial(upload, batch))
 
 
@@ -143,27 +142,20 @@ def _write(path: Path, data: bytes, start: int) -> None:
         os.close(fd)
 
 
-def parts_of(sizes: Iterable[int]) -> Iterator[Part]:
-    for index, size in enumerate(sizes):
-        for number in range(1, part_count(size) + 1):
-            yield Part(index, number, *part_range(size, number))
+def part_batches(sizes: Iterable[int]) -> Iterator[list[Part]]:
+    """The parts of files of these sizes, in batches that fit in memory."""
+    parts = (
+        Part(index, number, *part_range(size, number))
+        for index, size in enumerate(sizes)
+        for number in range(1, part_count(size) + 1)
+    )
+    return batches(parts, lambda part: part.length, max_items=_BATCH_PARTS, max_weight=_BATCH_BYTES)
 
 
-def batches(parts: Iterable[Part]) -> Iterator[list[Part]]:
-    batch: list[Part] = []
-    for part in parts:
-        if batch and (len(batch) >= _BATCH_PARTS or sum(p.length for p in batch) + part.length > _BATCH_BYTES):
-            yield batch
-            batch = []
-        batch.append(part)
-    if batch:
-        yield batch
-
-
-def each(act: Callable[..., R], *items: Iterable[Any]) -> list[R]:
-    """Like map, some at a time."""
-    with ThreadPoolExecutor(_AT_ONCE, thread_name_prefix="transfer") as pool:
-        return list(pool.map(act, *items))
+def each(transfer: Callable[..., R], *arguments: Iterable[Any]) -> list[R]:
+    """Run the transfers of one batch, and return their results in order."""
+    with Transfers(streams=_AT_ONCE) as transfers:
+        return transfers.map(transfer, *arguments)
 
 
 def input_urls(remote: Remote, batch: list[Part], names: Sequence[tuple[str, ...]]) -> list[Signed]:

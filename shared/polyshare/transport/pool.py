@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from queue import SimpleQueue
 from types import TracebackType
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from polyshare.transport.connections import Connections
 
@@ -15,22 +15,29 @@ _T = TypeVar("_T")
 
 
 class Transfers:
-    """A context manager for transfers. Leaving it waits for all of them; an exception stops them."""
+    """A context manager for transfers. Leaving it waits for all of them; an exception stops them.
 
-    def __init__(self, connections: Connections) -> None:
+    Transfers that have begun are interrupted if they use `connections`. Others run to their end.
+    """
+
+    def __init__(self, connections: Connections | None = None, *, streams: int = STREAMS) -> None:
         self._connections = connections
-        self._pool = ThreadPoolExecutor(STREAMS, thread_name_prefix="transfer")
+        self._pool = ThreadPoolExecutor(streams, thread_name_prefix="transfer")
         self._done: SimpleQueue[Future[None]] = SimpleQueue()
-        self._out = 0
+        self._unfinished = 0
 
     def submit(self, transfer: Callable[[], None]) -> None:
-        self._out += 1
+        self._unfinished += 1
         self._pool.submit(transfer).add_done_callback(self._done.put)
+
+    def map(self, transfer: Callable[..., _T], *arguments: Iterable[Any]) -> list[_T]:
+        """Run a transfer for each set of arguments, and return the results in their order."""
+        return list(self._pool.map(transfer, *arguments))
 
     def drain(self, left: int = 0) -> None:
         """Wait until at most `left` transfers are unfinished. Raises the first failure."""
-        while self._out > left:
-            self._out -= 1
+        while self._unfinished > left:
+            self._unfinished -= 1
             self._done.get().result()
 
     def __enter__(self) -> Transfers:
@@ -49,20 +56,27 @@ class Transfers:
 
     def _end(self) -> None:
         self._pool.shutdown(wait=False, cancel_futures=True)
+        if self._connections is None:
+            self._pool.shutdown()
+            return
         self._connections.abort()
         self._pool.shutdown()
         self._connections.resume()
 
 
 def batches(items: Iterable[_T], weigh: Callable[[_T], int], *, max_items: int, max_weight: int) -> Iterator[list[_T]]:
-    """Group items by count and weight, so that each batch is transferred before its signed URLs expire."""
+    """Group items, so that each batch fits in memory and is transferred before its signed URLs expire.
+
+    Only a batch of one item can weigh more than `max_weight`.
+    """
     batch: list[_T] = []
     total = 0
     for item in items:
-        batch.append(item)
-        total += weigh(item)
-        if len(batch) >= max_items or total >= max_weight:
+        weight = weigh(item)
+        if batch and (len(batch) >= max_items or total + weight > max_weight):
             yield batch
             batch, total = [], 0
+        batch.append(item)
+        total += weight
     if batch:
         yield batch
