@@ -15,13 +15,6 @@ import msgspec
 
 from polyshare import AsyncClient, Client, cli, errors, verify
 from polyshare.client import Profile
-from polyshare.client.methods.credentials import Credentials
-from polyshare.client.methods.governance import Governance
-from polyshare.client.methods.queries import Queries
-from polyshare.client.methods.reading import Reading
-from polyshare.client.methods.registration import Registration
-from polyshare.client.methods.translation import Translation
-from polyshare.client.methods.webhooks import Subscriptions
 from polyshare.settings import Settings
 from polyshare.stack.embedded.parts import _CHOICES
 from polyshare.translation.certificate import Certificate
@@ -29,7 +22,6 @@ from tests.support.paths import ROOT
 from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
-TOPICS = (Registration, Translation, Queries, Reading, Governance, Credentials, Subscriptions)
 # The variables that are not fields of Settings.
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
@@ -59,15 +51,25 @@ def functions(owner: Any) -> list[Definition]:
 
 
 def common_arguments() -> dict[str, str]:
-    """The descriptions that the methods of Client share. They are in the docstrings of its base classes."""
-    return {name: text for topic in TOPICS for name, text in Definition.of(topic).described.items()}
+    """The descriptions that the methods of Client share. They are in the docstring of the class."""
+    return Definition.of(Client).described
+
+
+def topics() -> list[tuple[str, str, list[Definition]]]:
+    """The title, text and methods of each section of Client. A section begins with a comment `== Title ==`."""
+    methods = {one.node.name: one for one in functions(Client)}
+    sections = re.findall(r"# == (\w+) ==\n +# (.*?)\n(.*?)(?=# == |\Z)", inspect.getsource(Client), re.S)
+    return [
+        (title, text, [methods[name] for name in re.findall(r"^    def ([a-z]\w*)", source, re.M)])
+        for title, text, source in sections
+    ]
 
 
 def _python() -> Iterator[str]:
     yield "# Python API"
     yield _table(
         ("topic", "methods of `Client`"),
-        ((topic.__name__, ", ".join(_link(one.node.name) for one in functions(topic))) for topic in TOPICS),
+        ((title, ", ".join(_link(one.node.name) for one in methods)) for title, _, methods in topics()),
     )
     yield "See also " + ", ".join(map(_link, ("AsyncClient", "polyshare.verify", "Errors", "Types"))) + "."
     yield "## Client"
@@ -81,10 +83,10 @@ def _python() -> Iterator[str]:
     )
     yield "### Common arguments"
     yield _table(("argument", "meaning"), ((f"`{name}`", text) for name, text in sorted(common_arguments().items())))
-    for topic in TOPICS:
-        yield f"## {topic.__name__}"
-        yield Definition.of(topic).text
-        for method in functions(topic):
+    for title, text, methods in topics():
+        yield f"## {title}"
+        yield text
+        for method in methods:
             yield from _function(method, method.node.name)
     yield "## AsyncClient"
     absent = " and ".join(f"`{name}`" for name in dir(Client) if name[0] != "_" and not hasattr(AsyncClient, name))
@@ -135,7 +137,7 @@ def _types() -> Iterator[str]:
     yield "Times are Unix seconds, and sizes are bytes. [agreement.md](../agreement.md) explains a certificate's parts."
     waiting: list[type] = [Profile, verify.LocalFiles]
     waiting += [
-        kind for owner in (*TOPICS, verify) for one in functions(owner) for kind in one.classes(one.node.returns)
+        kind for owner in (Client, verify) for one in functions(owner) for kind in one.classes(one.node.returns)
     ]
     found: dict[type, list[str]] = {}
     while waiting:

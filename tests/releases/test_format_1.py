@@ -18,7 +18,7 @@ from msgspec import convert, to_builtins
 
 from polyshare import Client, api
 from polyshare.client import Profile
-from polyshare.client.trust.successor import follow
+from polyshare.client.proofs.successor import follow
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Erased, NotFound

@@ -20,14 +20,16 @@ def test_references_are_up_to_date(columns: str, monkeypatch: pytest.MonkeyPatch
 
 
 def test_every_method_of_the_client_is_listed() -> None:
-    listed = {one.node.name for topic in references.TOPICS for one in references.functions(topic)}
+    listed = {one.node.name for _, _, methods in references.topics() for one in methods}
     assert {name for name in dir(Client) if not name.startswith("_")} == {*listed, "close"}
 
 
 def test_every_function_and_argument_is_described() -> None:
-    for owner in (*references.TOPICS, verify):
+    for owner in (Client, verify):
         common = {} if owner is verify else references.common_arguments()
         for one in references.functions(owner):
+            if one.node.name == "close":  # described with the constructor
+                continue
             assert one.text, f"{one.node.name} has no docstring"
             assert not one.arguments.keys() - one.described - common.keys(), f"add them to Args of {one.node.name}"
             assert not one.described.keys() - one.arguments, f"remove them from Args of {one.node.name}"

@@ -9,13 +9,6 @@ for status in client.follow(model.id): print(status.state)
 client.fetch(model.id, "model")
 """
 
-from polyshare.client.methods.credentials import Credentials
-from polyshare.client.methods.governance import Governance
-from polyshare.client.methods.translation import Translation
-from polyshare.client.methods.webhooks import Subscriptions
+from polyshare.client.client import Client as Client
 from polyshare.client.profile import Profile as Profile
 from polyshare.disk.progress import Progress as Progress
-
-
-class Client(Translation, Governance, Credentials, Subscriptions):
-    """A client of one registry. Methods raise polyshare.errors.PolyshareError."""

@@ -26,7 +26,7 @@ def _interruptible(profile: Profile) -> Iterator[Client]:
         try:
             yield client
         except asyncio.CancelledError:
-            client._connections.abort()
+            client._endpoint.connections.abort()
             raise
 
 

@@ -1,4 +1,4 @@
-"""A job's own packages: a dataset of wheels with a lock, in the channel PACKAGES. `client.packages` makes it."""
+"""A job's own packages: a dataset of wheels with a lock, in the channel PACKAGES. The client makes it."""
 
 from __future__ import annotations
 

@@ -25,24 +25,20 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, LedgerProof
+from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Mismatch, PolyshareError
 from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.document import content_of
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
-from polyshare.verify.lookup import Registry
+from polyshare.verify.lookup import Profile, Registry
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
 from polyshare.verify.report import Check as Check
 from polyshare.verify.report import Outcome as Outcome
 from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
-
-if TYPE_CHECKING:
-    from polyshare.client import Profile
-    from polyshare.disk.progress import Progress
 
 Found = LocalFiles  # its name in 298dfcf
 _WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")
@@ -79,6 +75,7 @@ def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
         address: The 20 bytes of an asset's contract address, or of the registry's.
         trust_root: As for `node_source`.
     """
+    # Late, because offline verification needs no HTTP library.
     from polyshare.ledger.chain.read import check_contracts
     from polyshare.ledger.proofs import prover
     from polyshare.ledger.rpc import Nodes

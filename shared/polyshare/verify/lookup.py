@@ -6,8 +6,17 @@ from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from polyshare import api
-    from polyshare.client import Profile
     from polyshare.domain.listing import Listing
+    from polyshare.ports import TrustRoot
+
+
+class Profile(Protocol):
+    """The part of `polyshare.client.Profile` that verification uses."""
+
+    @property
+    def rpc(self) -> str | None: ...
+
+    def trust_root(self) -> TrustRoot | None: ...
 
 
 class Registry(Protocol):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from polyshare.client.integrations.notebook import default_progress
+from polyshare.client.notebook import default_progress
 from polyshare.disk.folder import hash_sources
 from polyshare.disk.scan import scan
 from polyshare.domain.selection import Selection

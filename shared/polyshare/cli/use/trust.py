@@ -106,7 +106,7 @@ def accept(out: Output, yes: bool) -> None:
 @with_json
 def show(out: Output) -> None:
     """Show the ledger and the keys that you trust. With --json, for others to pin."""
-    from polyshare.client.trust.memory import Memory
+    from polyshare.client.proofs.memory import Memory
     from polyshare.errors import Misconfigured
     from polyshare.ports import Log
 

@@ -10,24 +10,22 @@ import re
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 from shlex import quote as shell_quote
 from typing import Any
-from urllib.parse import quote
 
 import mlflow
 from mlflow import MlflowClient
-from mlflow.exceptions import MlflowException
 
 from polyshare.api import Listed, Registered
 from polyshare.client import Client
-from polyshare.client.integrations.mlflow import metadata, names
+from polyshare.client.integrations.mlflow import names
 from polyshare.client.integrations.mlflow.aliases import copy_aliases
-from polyshare.client.integrations.notebook import default_progress
+from polyshare.client.notebook import default_progress
+from polyshare.client.origins import mlflow_metadata as metadata
+from polyshare.client.origins.mlflow_registry import SCHEME, mlflow_errors, registry_address, version_page
 from polyshare.errors import Conflict, Invalid, Misconfigured, NotFound, PolyshareError, Unauthenticated, Unavailable
-
-SCHEME = "mlflow://"
 
 
 def import_versions(client: Client, source: str, name: str | None = None, **options: Any) -> Iterator[Registered]:
@@ -37,9 +35,9 @@ def import_versions(client: Client, source: str, name: str | None = None, **opti
     those of `Client.import_model`. If some of several models fail, it raises Conflict after importing the others.
     """
     model, number = _split(source)
-    if _registry().startswith("polyshare:"):
+    if registry_address().startswith("polyshare:"):
         raise Misconfigured("MLflow's registry is polyshare itself: set MLFLOW_REGISTRY_URI to the one to import")
-    with _errors(source):
+    with mlflow_errors(source):
         is_plain = re.fullmatch(r"[\w .-]+", model)  # MLflow's filters can't escape quotes
         found = mlflow.search_model_versions(filter_string=f"name='{model}'" if is_plain else None)
     models: dict[str, dict[int, Any]] = {}
@@ -47,7 +45,7 @@ def import_versions(client: Client, source: str, name: str | None = None, **opti
         if model in ("", one.name) and one.status != "FAILED_REGISTRATION":
             models.setdefault(one.name, {})[int(one.version)] = one
     if not models or (number is not None and number not in models[model]):
-        raise NotFound(f"{_registry()} has no {source}")
+        raise NotFound(f"{registry_address()} has no {source}")
     if name and len(models) > 1:
         raise Invalid(f"one name would merge {len(models)} models: import each with {SCHEME}NAME")
     problems = []
@@ -60,26 +58,6 @@ def import_versions(client: Client, source: str, name: str | None = None, **opti
             problems.append(f"{original}: {error.message}")
     if problems:
         raise Conflict("\n".join([f"{len(problems)} of {len(models)} models were not imported completely:", *problems]))
-
-
-def download(source: str, folder: Path) -> tuple[Path, dict[str, Any]]:
-    """Download mlflow://NAME/VERSION. Returns its folder and its metadata."""
-    name, _, version = source.removeprefix(SCHEME).rpartition("/")
-    with _errors(source):
-        registry = MlflowClient()
-        found, model = registry.get_model_version(name, version), registry.get_registered_model(name)
-        uri = f"models:/{name}/{version}"
-        if re.search("[/?#@;]", name):  # such a URI would be split elsewhere
-            uri = registry.get_model_version_download_uri(name, version)
-        path = mlflow.artifacts.download_artifacts(uri, dst_path=str(folder))
-    further = {
-        "origin": _origin(found.name, found.version),
-        "description": found.description,
-        metadata.CREATED: found.creation_timestamp,
-        metadata.RUN_LINK: found.run_link,
-        metadata.MODEL: metadata.write_model(model.description, model.tags),
-    }
-    return Path(path), metadata.metadata_of(registry, found.run_id, found.tags, further)
 
 
 class _Import:
@@ -124,7 +102,7 @@ class _Import:
             if here != number and number in wanted:
                 self.note(f"version {number} of {self.model!r} is {self.name}@{here}")
         if numbers:
-            with _errors(SCHEME + self.model):
+            with mlflow_errors(SCHEME + self.model):
                 aliases = MlflowClient().get_registered_model(self.model).aliases
             copy_aliases(self.client, self.name, aliases, self.versions, numbers, self.note)
 
@@ -147,7 +125,7 @@ class _Import:
         return name
 
     def _is_model(self, name: str) -> bool:
-        with _errors(SCHEME + name):
+        with mlflow_errors(SCHEME + name):
             return bool(mlflow.search_registered_models(filter_string=f"name='{name}'", max_results=1))
 
     def _known(self, existing: list[Listed]) -> dict[int, Listed]:
@@ -159,7 +137,7 @@ class _Import:
                 same[number] = one
             elif model == self.model and number in self.versions:
                 is_replaced = True
-            elif model == self.model and one.fields["origin"] == _origin(model, number):
+            elif model == self.model and one.fields["origin"] == version_page(model, number):
                 deleted[number] = one
         return {} if is_replaced and not same else deleted | same
 
@@ -171,7 +149,7 @@ class _Import:
         version, fields = self.versions[number], one.fields
         if metadata.CREATED in fields:
             return bool(fields[metadata.CREATED] == version.creation_timestamp)
-        return (fields["origin"], fields.get(metadata.RUN)) == (_origin(model, number), version.run_id or None)
+        return (fields["origin"], fields.get(metadata.RUN)) == (version_page(model, number), version.run_id or None)
 
     def _is_placeholder(self, one: Listed) -> bool:
         return metadata.DELETED in one.fields and names.written_name(one) == self.model
@@ -220,24 +198,3 @@ def _split(source: str) -> tuple[str, int | None]:
     path = source.removeprefix(SCHEME).rstrip("/")
     versioned = re.fullmatch("(.+)/([0-9]+)", path)
     return (versioned[1], int(versioned[2])) if versioned else (path, None)
-
-
-def _origin(model: str, number: int) -> str:
-    """The page of a model version."""
-    return f"{_registry()}/#/models/{quote(model, safe='')}/versions/{number}"
-
-
-def _registry() -> str:
-    """The address of the MLflow registry, without credentials."""
-    return re.sub("//[^/@]*@", "//", mlflow.get_registry_uri().partition("?")[0])
-
-
-@contextmanager
-def _errors(source: str) -> Iterator[None]:
-    try:
-        yield
-    except MlflowException as error:
-        kind = NotFound if error.error_code == "RESOURCE_DOES_NOT_EXIST" else Unavailable
-        raise kind(f"{source}: {error.message}") from error
-    except OSError as error:
-        raise Unavailable(f"{source}: {error}") from error

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.api import LedgerProof, Listed
 from polyshare.client.paging import PAGE, entries
-from polyshare.client.trust.memory import Remembered, Seen
+from polyshare.client.proofs.memory import Remembered, Seen
 from polyshare.ledger.record import COUNT, HEAD, next_head
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState, check_block

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from polyshare.client.profile import profile_path, read_profile, save_profile
-from polyshare.client.trust.memory import Memory, Remembered
+from polyshare.client.proofs.memory import Memory, Remembered
 from polyshare.errors import Misconfigured, Mismatch
 from polyshare.ledger.proofs.notes import VerifierKey
 from polyshare.ports import Log, TrustRoot

@@ -6,7 +6,7 @@ from base64 import b64encode
 import pytest
 
 from polyshare.cli import main
-from polyshare.client.next_metadata import fields_of
+from polyshare.client.registration.next_metadata import fields_of
 from polyshare.disk import packs
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.inheritance import DERIVED, stated

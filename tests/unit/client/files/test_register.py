@@ -110,10 +110,10 @@ def test_interrupted_upload_resumes(
 
 def test_cancelled_upload_resumes(store: Any, registry: Any, client: Client, folder: Path) -> None:
     """AsyncClient interrupts its requests like this."""
-    store.faults += [store.answer, lambda handler, body: client._connections.abort()]
+    store.faults += [store.answer, lambda handler, body: client._endpoint.connections.abort()]
     with pytest.raises(Aborted):
         client.add_dataset(folder)
-    client._connections.resume()
+    client._endpoint.connections.resume()
     client.add_dataset(folder)
     assert len(registry.uploads) == 1
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from polyshare.client.integrations import hub
+from polyshare.client.origins import hub
 from polyshare.disk.progress import Silent
 
 

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler
 import pytest
 from huggingface_hub import HfFileSystem, constants
 
-from polyshare.client.integrations.origin import local
+from polyshare.client.origins.download import local
 from polyshare.disk.progress import Silent
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated, Unavailable
 from tests.support.http_server import listening

@@ -10,7 +10,7 @@ import fsspec
 import pytest
 
 from polyshare import errors
-from polyshare.client.integrations.origin import local
+from polyshare.client.origins.download import local
 from polyshare.disk.progress import Silent
 from polyshare.disk.scan import scan
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.api import AssetDocument, LedgerProof
-from polyshare.client.trust.memory import Memory
+from polyshare.client.proofs.memory import Memory
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.proofs.headers import Header

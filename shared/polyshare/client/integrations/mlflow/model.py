@@ -18,7 +18,7 @@ from mlflow.entities.model_registry import (
 from polyshare.api import AssetDocument, Listed
 from polyshare.client import Client
 from polyshare.client.integrations.mlflow import names
-from polyshare.client.integrations.mlflow.metadata import DELETED, MODEL, RUN, RUN_LINK, fields_of, read_model, tags_of
+from polyshare.client.origins.mlflow_metadata import DELETED, MODEL, RUN, RUN_LINK, fields_of, read_model, tags_of
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.foreign_aliases import from_alias
 from polyshare.errors import NotFound

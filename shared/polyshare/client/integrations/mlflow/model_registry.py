@@ -14,11 +14,12 @@ from mlflow.exceptions import MlflowException
 from mlflow.protos.databricks_pb2 import NOT_IMPLEMENTED, RESOURCE_ALREADY_EXISTS
 from mlflow.store.model_registry.abstract_store import AbstractStore
 
-from polyshare.client.integrations.mlflow import metadata, names
+from polyshare.client.integrations.mlflow import names
 from polyshare.client.integrations.mlflow.artifacts import Artifacts
 from polyshare.client.integrations.mlflow.connection import connect
 from polyshare.client.integrations.mlflow.model import STAGES, Model
 from polyshare.client.integrations.mlflow.search import search_models, search_versions
+from polyshare.client.origins import mlflow_metadata as metadata
 from polyshare.domain.assets import Visibility
 from polyshare.domain.foreign_aliases import to_alias
 from polyshare.errors import NotFound

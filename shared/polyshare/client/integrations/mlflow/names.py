@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from polyshare.api import Listed, Listing
 from polyshare.client import Client
-from polyshare.client.integrations.mlflow.metadata import CREATED, DELETED, MODEL, NAME, RUN, fields_of
+from polyshare.client.origins.mlflow_metadata import CREATED, DELETED, MODEL, NAME, RUN, fields_of
 from polyshare.client.paging import PAGE, entries
 from polyshare.domain.assets import check_name
 from polyshare.errors import Conflict, Invalid, NotFound

@@ -11,8 +11,8 @@ from mlflow.utils.search_utils import SearchModelUtils, SearchModelVersionUtils,
 
 from polyshare.client import Client
 from polyshare.client.integrations.mlflow import names
-from polyshare.client.integrations.mlflow.metadata import IS_PROMPT, RUN, fields_of, tags_of
 from polyshare.client.integrations.mlflow.model import Model, milliseconds
+from polyshare.client.origins.mlflow_metadata import IS_PROMPT, RUN, fields_of, tags_of
 from polyshare.errors import Invalid
 
 _Clauses = Sequence[dict[str, Any]]

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, Registered
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.files.download import open_listing
+from polyshare.client.proofs.documents import checked_document
+from polyshare.client.reading import open_file
 from polyshare.disk.folder import Source
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
@@ -17,18 +21,15 @@ from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.verify.document import content_of
 
-if TYPE_CHECKING:
-    from polyshare.client.methods.reading import Reading
 
-
-def inherited(client: Reading, fetched: AssetDocument, sources: Sequence[Source]) -> dict[str, Scalar]:
+def inherited(connection: Connection, fetched: AssetDocument, sources: Sequence[Source]) -> dict[str, Scalar]:
     """The fields that the files of a fetched folder keep when they become the next version."""
-    base = _corrected(client, fetched)
+    base = _corrected(connection, fetched)
     if _root_of(base) == root(sources).hex():
         return inheritance.stated(fields_of(base))
     fields, card = inheritance.lasting(fields_of(base)), card_in(sources)
     with suppress(PolyshareError):
-        return inheritance.after_card_change(fields, card_of(client, base), card)
+        return inheritance.after_card_change(fields, card_of(connection, base), card)
     return inheritance.without(fields, card.metadata({}))  # the registry no longer has the earlier card
 
 
@@ -41,7 +42,7 @@ def with_card(fields: Fields, card: Card, unset: Collection[str]) -> dict[str, S
 
 
 def note_losses(
-    client: Reading,
+    connection: Connection,
     registered: Registered,
     fetched: AssetDocument | None,
     handled: Collection[str],
@@ -61,7 +62,7 @@ def note_losses(
         if fetched is not None:
             note(fetched, inheritance.stated(fields_of(fetched)))
         if (number := (registered.version or 0) - 1) > 0:
-            previous = client.document(f"{registered.organisation}/{registered.name}@{number}")
+            previous = queries.document(connection, f"{registered.organisation}/{registered.name}@{number}")
             note(previous, inheritance.lasting(fields_of(previous)))
 
 
@@ -82,23 +83,21 @@ def card_in(sources: Sequence[Source]) -> Card:
     return Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
 
 
-def card_of(client: Reading, document: AssetDocument) -> Card:
+def card_of(connection: Connection, document: AssetDocument) -> Card:
     """The card of a registered version; an empty one if it has none."""
-    from polyshare.client.files.download import open_listing
-
-    listed = next((file for file in open_listing(client._endpoint, document) if file.path in CARD_NAMES), None)
+    listed = next((file for file in open_listing(connection.endpoint, document) if file.path in CARD_NAMES), None)
     if listed is None:
         return Card("")
-    with client.open(document, listed) as file:
+    with open_file(connection, document, listed) as file:
         return Card.read(file.read(MAX_CARD_BYTES))
 
 
-def _corrected(client: Reading, fetched: AssetDocument) -> AssetDocument:
+def _corrected(connection: Connection, fetched: AssetDocument) -> AssetDocument:
     """The newest version if it only corrects the metadata of the fetched one, or else that one."""
     with suppress(NotFound):
-        newest = client.document(f"{fetched.organisation}/{fetched.name}")
+        newest = queries.document(connection, f"{fetched.organisation}/{fetched.name}")
         if (newest.version or 0) > (fetched.version or 0) and _root_of(newest) == _root_of(fetched):
-            return client.checked_document(newest, proven=False)
+            return checked_document(connection, newest, proven=False)
     return fetched
 
 

@@ -5,27 +5,29 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
 from polyshare.api import AssetDocument, Environment
+from polyshare.client import queries
+from polyshare.client.connection import Connection
 from polyshare.client.packages import wheels
 from polyshare.client.packages.resolve import Resolver, Unresolvable
+from polyshare.client.registration.folders import add_dataset
+from polyshare.client.registration.request import Details
 from polyshare.disk.folder import hash_sources, manifest_of
 from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.assets import Visibility
+from polyshare.domain.selection import Selection
 from polyshare.errors import Mismatch, NotFound
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.jobs.requirements import Lock
 
-if TYPE_CHECKING:
-    from polyshare.client.methods.registration import Registration
-
 
 def register_packages(
-    client: Registration,
+    connection: Connection,
     lines: Sequence[str],
     image: str,
     *,
@@ -39,8 +41,9 @@ def register_packages(
 
     An equal dataset is reused. Paths in `lines` are relative to `base`. Raises Unresolvable.
     """
-    progress, organisation = progress or Silent(), organisation or client.profile.organisation
-    environment = _environment(client, image)
+    progress, organisation = progress or Silent(), organisation or connection.profile.organisation
+    document_of = document_of or partial(queries.document, connection)
+    environment = _environment(connection, image)
     with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
         installed, folder = Path(name, "installed"), Path(name, "packages")
         folder.mkdir()
@@ -56,28 +59,28 @@ def register_packages(
         manifest = manifest_of(hash_sources(folder, Silent()))
 
         def is_equal(asset: str) -> bool:
-            content = (document_of or client.document)(asset).content
+            content = document_of(asset).content
             return content is not None and content.root == manifest.content_root.hex()
 
         sha256 = next(entry.digest.sha256.hex() for entry in manifest.entries if entry.path == LOCK)
-        for one in client.list(kind="dataset", organisation=organisation, sha256=sha256).assets:
+        for one in queries.assets(connection, kind="dataset", organisation=organisation, sha256=sha256).assets:
             is_usable = one.state == "registered" and not one.revoked and not one.erased
             if is_usable and one.visibility == visibility and is_equal(one.id):
                 return one.id
-        fields = {"description": description[:1000]}
-        added = client.add_dataset(
-            folder, organisation=organisation, metadata=fields, visibility=visibility, progress=progress
+        details = Details(
+            organisation=organisation, metadata={"description": description[:1000]}, visibility=visibility
         )
+        added = add_dataset(connection, folder, details, Selection(), progress)
         if not is_equal(added.id):
             raise Mismatch(f"the registry has other packages under {added.id} than it received")
         return added.id
 
 
-def _environment(client: Registration, image: str) -> Environment:
+def _environment(connection: Connection, image: str) -> Environment:
     if image.startswith("oci:"):
         raise Unresolvable("an oci: image must contain its packages: add them to it, or use a uv: environment")
     try:
-        return client._endpoint.call("GET", "register_model", "/environment", Environment, query={"image": image})
+        return queries.environment(connection, image)
     except NotFound as error:
         reason = error.message if "uv:" in error.message else "this registry can't install packages: upgrade it"
         raise Unresolvable(reason) from error

@@ -12,7 +12,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit, urlunsplit
 
-from polyshare.client.integrations import hub
+import httpx
+
+from polyshare.client.origins import hub
 from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress
 from polyshare.domain.manifest import check_path, is_own
@@ -37,9 +39,9 @@ def local(
         raise Invalid(f"anyone on the way can change {url}: add its hash, #sha256=<hex>")
     with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
         if source.startswith("mlflow://"):
-            from polyshare.client.integrations import mlflow_import
+            from polyshare.client.origins import mlflow_registry  # late: MLflow is optional
 
-            yield mlflow_import.download(source, Path(folder))
+            yield mlflow_registry.download(source, Path(folder))
             return
         found, fields = _download(url, Path(folder), progress, selection or Selection(), all_formats)
         if sha256 and (not found.is_file() or next(sha256_files([found])).hex() != sha256.lower()):
@@ -56,7 +58,6 @@ def _public(source: str) -> str:
 
 def _get(url: str, folder: Path, progress: Progress) -> Path:
     """Download one file. From HTTPS, no redirect leads to HTTP."""
-    import httpx
 
     def check(request: httpx.Request) -> None:
         if url.startswith("https://") and request.url.scheme != "https":
@@ -103,7 +104,7 @@ def _download(
 ) -> tuple[Path, dict[str, Any]]:
     if url.startswith(("https://", "http://")):
         return _get(url, folder, progress), {}
-    from fsspec.core import url_to_fs
+    from fsspec.core import url_to_fs  # late: fsspec is optional
 
     try:
         is_hub = hub.is_repository(url)

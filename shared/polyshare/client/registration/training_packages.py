@@ -7,12 +7,15 @@ import tempfile
 import warnings
 from collections.abc import Collection
 from contextlib import suppress
+from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from polyshare.api import RegisterModel
-from polyshare.client.packages.register import register_packages
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.proofs.documents import checked_document
+from polyshare.client.registration.package_dataset import register_packages
 from polyshare.disk.folder import Source
 from polyshare.disk.hashing import hash_file
 from polyshare.disk.progress import Progress, Silent
@@ -20,9 +23,6 @@ from polyshare.domain.assets import Visibility
 from polyshare.errors import Invalid
 from polyshare.jobs import requirements
 from polyshare.jobs.channels import PACKAGES
-
-if TYPE_CHECKING:
-    from polyshare.client.methods.registration import Registration
 
 _REQUIREMENTS = re.compile(r".*(requirements|constraints).*\.(txt|in)", re.IGNORECASE)
 
@@ -44,7 +44,7 @@ def find(
 
 
 def add_packages(
-    client: Registration, request: RegisterModel, file: Path, progress: Progress, *, required: bool, signed: bool
+    connection: Connection, request: RegisterModel, file: Path, progress: Progress, *, required: bool, signed: bool
 ) -> None:
     """Make the packages of a requirements file an input of the request. Raises Invalid only if they are `required`."""
     progress.note(f"resolving {file}")
@@ -53,13 +53,13 @@ def add_packages(
         for note in found.notes:
             progress.note(note)
         packages = register_packages(
-            client,
+            connection,
             found.lines,
             request.image,
             organisation=request.organisation,
-            visibility=request.visibility or _default_visibility(client, request),
+            visibility=request.visibility or _default_visibility(connection, request),
             base=file.parent,
-            document_of=client.checked_document if signed else None,
+            document_of=partial(checked_document, connection) if signed else None,
             progress=progress,
         )
     except Invalid as error:
@@ -69,7 +69,7 @@ def add_packages(
         warning = f"{file} can't be installed, so the training runs {instead}: {error.message}"
         progress.note(f"warning: {warning}")
         if isinstance(progress, Silent):
-            warnings.warn(warning, stacklevel=3)
+            warnings.warn(warning, stacklevel=4)  # the caller of Client.add_model
         return
     request.inputs.pop(PACKAGES, None)
     if packages is not None:
@@ -97,8 +97,10 @@ def without_passwords(sources: list[Source], file: Path | None, progress: Progre
     return [clean(source) for source in sources]
 
 
-def _default_visibility(client: Registration, request: RegisterModel) -> Visibility:
+def _default_visibility(connection: Connection, request: RegisterModel) -> Visibility:
     """Never wider than the registry's default for the model."""
-    versions = client.list(organisation=request.organisation, name=request.name).assets if request.name else []
+    versions = (
+        queries.assets(connection, organisation=request.organisation, name=request.name).assets if request.name else []
+    )
     is_private = any(version.visibility == Visibility.PRIVATE for version in versions)
     return Visibility.PRIVATE if is_private else Visibility.ORGANISATION

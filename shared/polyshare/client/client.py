@@ -1,0 +1,888 @@
+"""`Client`: the signatures and the documentation of the SDK.
+
+A method makes a single request, combines other methods, or calls the module of its topic: `queries`, `reading`,
+`proofs` or `registration`. Methods import the last three late, so that commands such as `polyshare list` start fast.
+The comments `== Topic ==` become the sections of docs/reference/python.md.
+"""
+
+from __future__ import annotations
+
+import secrets
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from os import PathLike
+from pathlib import Path
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
+from urllib.parse import urlencode
+
+from polyshare import api
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.endpoint import segment
+from polyshare.client.files.cache import Cache
+from polyshare.client.notebook import default_progress
+from polyshare.client.paging import entries
+from polyshare.client.profile import Profile
+from polyshare.disk.progress import Progress
+from polyshare.domain.assets import Kind, Visibility
+from polyshare.domain.selection import Selection
+from polyshare.domain.training_log import read_metrics
+from polyshare.errors import Conflict, Mismatch
+from polyshare.settings import function_url
+
+if TYPE_CHECKING:
+    from polyshare.client.files.fetch import Fetched
+    from polyshare.client.files.reader import File
+    from polyshare.domain.changes import Changes
+    from polyshare.domain.listing import Listed, Listing
+    from polyshare.translation.certificate import Certificate
+    from polyshare.verify import ProofSource, Report
+
+_T = TypeVar("_T")
+
+
+class Client:
+    """A client of one registry. Methods raise polyshare.errors.PolyshareError.
+
+    These arguments mean the same in all methods that don't describe them.
+
+    Args:
+        path: A file, a folder, or a URL that fsspec reads, such as `hf://org/name` or `https://…#sha256=HEX`.
+        name: `name` or `org/name`. An existing name gets a new version. Default: for `hf://`, the repository's name;
+            for a fetched folder of your organisation, its asset's name.
+        metadata: Fields with texts, numbers, booleans or None. The next version from a fetched folder keeps the other
+            fields of the fetched one.
+        unset: The names of fields that the next version must not keep.
+        visibility: `private`, `organisation` or `public`. Default: `private` if the previous version or `like` is
+            private, else `organisation`.
+        include: Patterns of hidden or excluded files to register anyway.
+        exclude: Patterns of files and folders to leave out. Hidden files are left out too, unless they are data.
+        follow_links: Also register the content of symbolic links that leave the folder.
+        sign: The file of an Ed25519 SSH key. Its signature shows that the registry changed nothing.
+        seconds: The job's time limit. The default limits depend on the inputs and the machine.
+        memory: The job's memory limit, in bytes.
+        disk: The job's disk limit, in bytes.
+        allow_revoked: Accept revoked inputs.
+        ref: An asset: `org/name`, `org/name@3`, `org/name@alias`, a UUID or a contract address.
+            Some methods also accept its document.
+        organisation: The organisation that you act for. Needed only if you belong to several.
+        cursor: The `cursor` of the previous page.
+        progress: An object with `begin(what, total)`, `advance(count)`, `end()` and `note(text)`; counts are bytes.
+            Default: a progress bar in notebooks; elsewhere, notes are warnings of the logger `polyshare`.
+    """
+
+    def __init__(
+        self, profile: Profile | None = None, *, url: str | None = None, token: str = "", cache: bool = False
+    ) -> None:
+        """Pass a profile, or a URL template and a token. The default is the saved profile.
+
+        A token replaces the profile's user. With `cache`, `fetch` keeps files in your cache folder, and downloads them
+        only once. It still asks the registry whether you can read the asset, and whether it is revoked.
+        """
+        self.profile = profile or (Profile(url, token) if url else Profile.read())
+        if token and token.strip() != self.profile.token:
+            self.profile = replace(self.profile, token=token, organisation=None, renewal={}, path=None)
+        self._connection = Connection(self.profile, Cache.of_user() if cache else None)
+        self._endpoint = self._connection.endpoint
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._endpoint.connections.close()
+
+    # == Registration ==
+    # Registration raises Conflict if the name belongs to another kind of asset, or you can't read that name.
+
+    def add_dataset(
+        self,
+        path: str | PathLike[str],
+        *,
+        name: str | None = None,
+        organisation: str | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        unset: Sequence[str] = (),
+        visibility: Visibility | None = None,
+        split: str | None = None,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register a file or a folder as a dataset. After an interruption, the same call resumes the upload.
+
+        Args:
+            split: Moves files to `test/`, and the others to `train/`: a fraction such as `"0.2"`, or `"test=GLOB"`.
+        """
+        from polyshare.client.registration import folders
+        from polyshare.client.registration.request import Details
+
+        details = Details(name, organisation, metadata or {}, visibility, sign, unset)
+        selection, progress = Selection(include, exclude), progress or default_progress()
+        return folders.add_dataset(
+            self._connection, path, details, selection, progress, follow_links=follow_links, split=split
+        )
+
+    def import_model(
+        self,
+        path: str | PathLike[str],
+        *,
+        trained_on: tuple[str, ...] = (),
+        all_formats: bool = False,
+        name: str | None = None,
+        organisation: str | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        unset: Sequence[str] = (),
+        visibility: Visibility | None = None,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register a model that was trained elsewhere. It is always labelled as imported.
+
+        Its framework is detected, unless `metadata` has the field `framework`.
+
+        Args:
+            trained_on: References to its datasets. Only you vouch for them.
+            all_formats: With `hf://`: download the weights in all formats. Default: in one, preferably safetensors.
+        """
+        from polyshare.client.registration import folders
+        from polyshare.client.registration.request import Details
+
+        details = Details(name, organisation, metadata or {}, visibility, sign, unset)
+        selection, progress = Selection(include, exclude), progress or default_progress()
+        return folders.import_model(
+            self._connection,
+            path,
+            details,
+            selection,
+            progress,
+            follow_links=follow_links,
+            trained_on=trained_on,
+            all_formats=all_formats,
+        )
+
+    def add_model(
+        self,
+        *,
+        dataset: str | None = None,
+        inputs: Mapping[str, str] | None = None,
+        image: str | None = None,
+        like: str | None = None,
+        source: str | PathLike[str] | None = None,
+        program: str | None = None,
+        requirements: str | PathLike[str] | None = None,
+        parameters: Mapping[str, Any] | None = None,
+        name: str | None = None,
+        organisation: str | None = None,
+        metadata: Mapping[str, Any] | None = None,
+        visibility: Visibility | None = None,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
+        cpus: int | None = None,
+        gpus: int | None = None,
+        gpu_type: str | None = None,
+        allow_revoked: bool = False,
+        translate: bool = True,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register a model and queue its training. Use `follow` to wait for it.
+
+        Example: `client.add_model(dataset="acme/digits", image="uv:sklearn", parameters={"estimator": "mlp"})`
+
+        Raises Invalid without an image or inputs, or if a limit exceeds the operator's maximum.
+        Raises Conflict if an input is unfinished or revoked.
+
+        Args:
+            dataset: A dataset for the channels `train` and `test`.
+            inputs: Datasets, and models to start from, by channel: `{"base": "acme/reader@2"}`.
+            image: The environment: `uv:NAME` or `oci:IMAGE`.
+            like: A trained model whose name, inputs, image, code, packages, parameters and limits are the defaults.
+            source: A folder with your training code. Default: the image's own trainer.
+            program: The file in `source` to run. Default: `train.py`.
+            requirements: A file with packages to install. Raises Invalid if they can't be resolved.
+                Default: `requirements.txt` in `source`, with a warning instead.
+            parameters: Hyperparameters. A list or tuple becomes JSON text.
+            cpus: The number of cores. It can change the model's bytes.
+            gpus: The number of whole GPUs.
+            gpu_type: One of the operator's GPU types. Default: the first.
+            translate: Translate the trained model to ONNX.
+        """
+        from polyshare.client.registration.request import Details
+        from polyshare.client.registration.training import Code, Training, add_model
+
+        options = {
+            "image": image,
+            "program": program,
+            "seconds": seconds,
+            "memory": memory,
+            "disk": disk,
+            "cpus": cpus,
+            "gpus": gpus,
+            "gpu_type": gpu_type,
+            "allow_revoked": allow_revoked,
+            "translate": translate,
+        }
+        training = Training(like, dataset, inputs or {}, parameters or {}, options)
+        code = Code(source, requirements, Selection(include, exclude), follow_links)
+        details = Details(name, organisation, metadata or {}, visibility, sign)
+        return add_model(self._connection, training, code, details, progress or default_progress())
+
+    def edit(
+        self,
+        ref: str,
+        *,
+        metadata: Mapping[str, Any] | None = None,
+        unset: Sequence[str] = (),
+        sign: str | PathLike[str] | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Register the files of a dataset or an imported model as a next version with other metadata.
+
+        Example: `client.edit("acme/digits", metadata={"description": "Handwritten digits"}, unset=["draft"])`
+
+        No file is transferred. The other fields and the visibility are kept; aliases and shares don't move.
+
+        Raises Invalid for trained models, translations and assets without a name. Raises Conflict if nothing would
+        change, or the asset is revoked or not the newest version.
+        """
+        from polyshare.client.registration.edit import edit
+        from polyshare.client.registration.request import Details
+
+        details = Details(metadata=metadata or {}, sign=sign, unset=unset)
+        return edit(self._connection, ref, details, progress or default_progress())
+
+    # == Translation ==
+    # A translation is a model's ONNX file with its certificate of agreement.
+
+    def translate(
+        self,
+        model: str,
+        *,
+        example: str | PathLike[str] | None = None,
+        opset: int | None = None,
+        dtype: Literal["float32", "float64", "float16", "int8"] | None = None,
+        max_loss: float | None = None,
+        file: str | None = None,
+        requirements: str | PathLike[str] | None = None,
+        allow_revoked: bool = False,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
+        progress: Progress | None = None,
+    ) -> api.Registered:
+        """Queue a model's translation to ONNX, or return the existing one. Use `follow` to wait for it.
+
+        Raises Invalid for an unsupported opset, a `file` that is no model, or `requirements` that can't be resolved.
+        Raises Conflict if the model is unfinished or revoked.
+
+        Args:
+            model: A reference to a trained or imported model.
+            example: Typical rows, texts, images or sounds: a dataset, or a file or folder to register privately.
+                Default: the model's own dataset. The translation fails if it can't read the example.
+            opset: The ONNX opset. Default: the newest that the converter supports.
+            dtype: The type of floating-point inputs. Default: the type in which the model computes.
+                `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.
+            max_loss: With `float16` or `int8`: fail if the loss exceeds this share, such as 0.01.
+            file: The model's file or folder, if the asset has several. Default: `onnx/model.onnx`.
+            requirements: A file with packages to load the model with. Default for pickles: those that saved them.
+            allow_revoked: Accept a revoked model or example.
+            seconds: The time limit of each run. The default limits depend on the model and the machine.
+            memory: The memory limit of each run, in bytes.
+            disk: The disk limit of each run, in bytes.
+        """
+        from polyshare.client.registration import translation_packages
+
+        progress, document = progress or default_progress(), self.document(model)
+        if requirements is None:
+            packages = translation_packages.of_pickle(self._connection, document, file, progress)
+        else:
+            packages = translation_packages.of_file(self._connection, document, file, Path(requirements), progress)
+        if example is not None and Path(example).exists():
+            example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
+        reference = None if example is None else str(example)
+        body = api.Translate(
+            model=model,
+            example=reference,
+            opset=opset,
+            dtype=dtype,
+            max_loss=max_loss,
+            file=file,
+            packages=packages,
+            allow_revoked=allow_revoked,
+            seconds=seconds,
+            memory=memory,
+            disk=disk,
+        )
+        return self._endpoint.call("POST", "translate", "/", api.Registered, body, key=secrets.token_hex(16))
+
+    # == Queries ==
+    # Queries return the registry's answers without checking them against the ledger.
+
+    def status(self, ref: str, *, wait: float = 0, since: int | None = None, patience: float = 2) -> api.Status:
+        """An asset's status.
+
+        Args:
+            wait: Seconds to wait for a change, at most 30.
+            since: The `cursor` of the last status that you saw.
+            patience: Seconds to retry while the registry is unreachable.
+        """
+        return queries.status(self._connection, ref, wait=wait, since=since, patience=patience)
+
+    def queue(self) -> api.Queue:
+        """The running and waiting jobs. Raises Forbidden unless you are an admin."""
+        return self._endpoint.call("GET", "query_status", "/", api.Queue)
+
+    def follow(self, ref: str, *, seconds: float | None = None) -> Iterator[api.Status]:
+        """Yield each new status until the asset is finished. A failed job raises nothing: check the last `state`.
+
+        Args:
+            seconds: Raise Unavailable after this time. Default: no limit.
+        """
+        return queries.follow(self._connection, ref, seconds)
+
+    def document(self, ref: str) -> api.AssetDocument:
+        """The document needed to check an asset against the ledger. Raises Mismatch if it is that of another asset."""
+        return queries.document(self._connection, ref)
+
+    def contract(self, ref: str) -> api.ContractState:
+        """The state of an asset's contract, as the server reads it. Raises Conflict if it has no contract yet."""
+        return self._endpoint.call("GET", "prove", segment(ref), api.ContractState)
+
+    def chain(self) -> api.Chain:
+        """The ledger that the server writes to, according to the server."""
+        return queries.chain(self._connection)
+
+    def list(
+        self,
+        *,
+        q: str | None = None,
+        kind: str | None = None,
+        organisation: str | None = None,
+        name: str | None = None,
+        cursor: str | None = None,
+        limit: int | None = None,
+        where: Sequence[str] = (),
+        sort: str | None = None,
+        show: Sequence[str] = (),
+        sha256: str | None = None,
+    ) -> api.Listing:
+        """One page of the assets that you can read, newest first.
+
+        Args:
+            q: A part of the name.
+            kind: `dataset`, `model`, `imported_model` or `translation`.
+            organisation: Only assets of this organisation.
+            name: Only versions of this name.
+            limit: Assets per page, at most 100. Default: 50.
+            where: Conditions on metadata, metrics or parameters, such as `["accuracy>0.9"]`.
+            sort: `FIELD` for the largest first, or `FIELD:asc`. A sorted list has only one page.
+            show: Further fields to return in each asset's `fields`.
+            sha256: Only assets with a file of this digest.
+        """
+        return queries.assets(
+            self._connection,
+            q=q,
+            kind=kind,
+            organisation=organisation,
+            name=name,
+            cursor=cursor,
+            limit=limit,
+            where=",".join(where) or None,
+            sort=sort,
+            show=",".join(show) or None,
+            sha256=sha256,
+        )
+
+    def lineage(self, ref: str) -> api.Lineage:
+        """An asset's ancestors and children."""
+        return queries.lineage(self._connection, ref)
+
+    def conformance(self, ref: str, *, cursor: str | None = None) -> api.Conformances:
+        """One page of the conformance statements of a translation, or of a model's translations; newest first."""
+        path = segment(ref) + "/conformance"
+        return self._endpoint.call("GET", "translate", path, api.Conformances, query={"cursor": cursor})
+
+    def by_content(self, content_root: bytes) -> api.Listing:
+        """The assets that you can read and that have exactly this content.
+
+        Args:
+            content_root: The Merkle root of the files, 32 bytes.
+        """
+        return self._endpoint.call("GET", "catalogue", f"/content/{content_root.hex()}", api.Listing)
+
+    def records(self, *, limit: int = 10_000_000) -> Iterator[api.Recorded]:
+        """The contracts of all assets on the ledger, in any order, according to the registry.
+
+        Args:
+            limit: Raise Mismatch if the registry sends further pages after this many records.
+        """
+
+        def page(cursor: str | None) -> tuple[Sequence[api.Recorded], str | None]:
+            found = self._endpoint.call("GET", "prove", "/records", api.Records, query={"cursor": cursor})
+            return found.records, found.cursor
+
+        return entries(page, "records", limit)
+
+    def trust_root(self) -> api.TrustRootDocument:
+        """The trust root that the registry offers. Compare it with a copy from another source."""
+        return self._endpoint.call("GET", "prove", "/trust-root", api.TrustRootDocument)
+
+    # == Reading ==
+    # Reading checks documents and files against the pinned ledger, and raises Mismatch if they differ.
+
+    def fetch(
+        self,
+        ref: str | api.AssetDocument,
+        folder: str | PathLike[str],
+        *,
+        paths: Sequence[str] = (),
+        part: str = "main",
+        force: bool = False,
+        progress: Progress | None = None,
+    ) -> Fetched:
+        """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
+
+        A folder with another version of the same name is updated: only changed files are downloaded. A file is
+        overwritten or removed only if the registry can supply its bytes again. Processes that fetch into one folder
+        take turns.
+
+        It also fetches a revoked asset: check `document.revoked` and `revoked_sources` of the result.
+
+        Raises Conflict if the asset has no files yet, or the folder has another asset, or files at its paths that the
+        registry can't bring back.
+        Raises Invalid if one of `paths` matches nothing, and Unavailable if the disk is too full.
+
+        Args:
+            folder: The destination.
+            paths: Only these files, folders or patterns, such as `*.csv`. The saved document lists no others.
+            part: `main`, `source` (the training code) or `report` (the job's logs).
+            force: Overwrite your files at the paths of the asset. `replaced` of the result names them.
+        """
+        from polyshare.client import reading
+
+        progress = progress or default_progress()
+        return reading.fetch_asset(
+            self._connection, ref, Path(folder), paths, part=part, force=force, progress=progress
+        )
+
+    def files(self, ref: str | api.AssetDocument) -> Listing:
+        """An iterable of an asset's files, sorted by path. Each has `path`, `size` and `sha256`."""
+        from polyshare.client import reading
+
+        return reading.list_files(self._connection, ref)
+
+    def diff(self, old: str, new: str | PathLike[str], *, progress: Progress | None = None) -> Changes:
+        """The paths that were `added`, `removed` and `changed` from an asset to another one, or to a folder.
+
+        Raises Conflict if an asset has no files.
+
+        Args:
+            old: The reference of the earlier asset.
+            new: A reference as text, or a folder as a `Path`. Its files are those that registering it would take.
+        """
+        from polyshare.client import reading
+
+        return reading.diff(self._connection, old, new, progress or default_progress())
+
+    def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
+        """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.
+
+        Raises Invalid if the asset has no such file.
+
+        Args:
+            path: The file's path in the asset, or an item of `files(ref)`, which saves reading the list again.
+        """
+        from polyshare.client import reading
+
+        return reading.open_file(self._connection, ref, path)
+
+    def log(self, ref: str) -> str:
+        """The log of a finished job, or the newest 16 KiB of a running one's. Very long logs lack their middle."""
+        status = self.status(ref)
+        if not (status.finished and status.report):
+            return status.log_tail
+        with tempfile.TemporaryDirectory(prefix="polyshare-log-") as folder:
+            self.fetch(status.id, folder, part="report")
+            return "\n".join(path.read_text("utf-8", "replace") for path in sorted(Path(folder).glob("*.log")))
+
+    def metrics(self, ref: str) -> Sequence[dict[str, float]]:
+        """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]. They can be NaN."""
+        return tuple(read_metrics(self.log(ref)))
+
+    def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:
+        """The newest ONNX translation of a model. Raises Mismatch if the registry names that of another model."""
+        from polyshare.ledger.record import Record
+
+        model = self.checked_document(ref)
+        newest = self.status(model.id).translation
+        if newest is None:
+            return None
+        document = self.checked_document(newest)
+        record = Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record))
+        if bytes.fromhex(model.address[2:]) != record.parents[0]:
+            raise Mismatch(f"the registry's translation of {model.id} was made from another model")
+        return document
+
+    def certificate(self, ref: str) -> Certificate:
+        """The certificate of a translation, or of a model's newest one. Raises Conflict if there is none."""
+        from polyshare.translation.certificate import decode
+
+        document = self.translation(ref) or self.checked_document(ref)
+        if document.kind != "translation":  # a model can contain any file
+            raise Conflict(f"{ref} has no translation: polyshare translate {ref} --wait")
+        with self.open(document, "certificate.json") as file:
+            return decode(file.read())
+
+    def checked_document(self, ref: str | api.AssetDocument, *, proven: bool = True) -> api.AssetDocument:
+        """An asset's document with its proof. Waits up to 15 seconds until a new asset is on the ledger.
+
+        Args:
+            proven: Raise Conflict if a ledger is pinned and the asset is not proven by then.
+        """
+        from polyshare.client.proofs import documents
+
+        return documents.checked_document(self._connection, ref, proven=proven)
+
+    def prove(self, address: str) -> api.LedgerProof:
+        """Prove the current state of a contract and of its ancestors. Raises NotFound if it isn't on the ledger yet.
+
+        Raises Mismatch if the ledger's log was rewritten, or is older than at the last call.
+
+        Args:
+            address: The contract's address, `0x…`.
+        """
+        from polyshare.client.proofs import ledger
+
+        return ledger.prove(self._connection, address)
+
+    def verify(
+        self,
+        path: str | PathLike[str],
+        *,
+        rpc: str | None = None,
+        progress: Progress | None = None,
+        partial: bool = False,
+        allow_revoked: bool = False,
+    ) -> Report:
+        """Identify local files and check the claims about them, with the registry's newest proof.
+
+        A refuted claim raises nothing: check the report's `verdict`. Raises Invalid if `path` does not exist.
+
+        Args:
+            path: A file or folder.
+            rpc: The URL of a ledger node that supplies the proof instead.
+            partial: Accept missing files.
+            allow_revoked: Accept revoked sources, but no revoked asset.
+        """
+        from polyshare.verify import node_source, verify
+
+        root = self.trusted().trust_root()
+        source = node_source(rpc, root) if rpc and root else self.proofs()
+        return verify(
+            Path(path),
+            root,
+            client=self,
+            source=source,
+            progress=progress or default_progress(),
+            partial=partial,
+            allow_revoked=allow_revoked,
+        )
+
+    def trusted(self) -> Profile:
+        """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
+        from polyshare.client.proofs import ledger
+
+        return ledger.trusted(self._connection)
+
+    def proofs(self) -> ProofSource:
+        """The source of new proofs: the registry, or the profile's node if the trust root has no validators or log."""
+        from polyshare.client.proofs import ledger
+
+        return ledger.proof_source(self._connection)
+
+    # == Governance ==
+    # Only an asset's registrant and its organisation's admins can govern it. Others get Forbidden.
+
+    def share(self, ref: str, organisation: str, *, expires: float | None = None) -> api.Grants:
+        """Let another organisation read an asset.
+
+        Args:
+            organisation: The organisation that gets the grant.
+            expires: The end of the grant, in Unix seconds. Default: never.
+        """
+        return self._govern(ref, "share", api.Grants, api.Share(organisation=organisation, expires=expires))
+
+    def unshare(self, ref: str, organisation: str) -> api.Grants:
+        """End a grant. Raises Conflict if there is none.
+
+        Args:
+            organisation: The organisation that has the grant.
+        """
+        return self._govern(ref, "unshare", api.Grants, api.Unshare(organisation=organisation))
+
+    def set_visibility(self, ref: str, visibility: Visibility) -> api.Grants:
+        """Set an asset's visibility. Grants are not affected.
+
+        Args:
+            visibility: `private`, `organisation` or `public`.
+        """
+        return self._govern(ref, "visibility", api.Grants, api.SetVisibility(visibility=visibility))
+
+    def grants(self, ref: str) -> api.Grants:
+        """An asset's visibility and grants."""
+        return self._endpoint.call("GET", "govern", segment(ref) + "/grants", api.Grants)
+
+    def aliases(self, ref: str) -> api.Aliases:
+        """The history of all aliases of an asset's name, newest first."""
+        return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
+
+    def set_alias(self, ref: str, alias: str) -> api.Aliases:
+        """Point `org/name@alias` at a version. Raises Conflict if it is unusable, and Invalid if it has no name.
+
+        Args:
+            alias: A name such as `production`.
+        """
+        return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias))
+
+    def remove_alias(self, ref: str) -> api.Aliases:
+        """Remove an alias. Raises Invalid unless `ref` has the form `org/name@alias`."""
+        return self._govern(ref, "unalias", api.Aliases, None)
+
+    def cancel(self, ref: str) -> api.Governed:
+        """Cancel an upload, a training or a translation. Raises Conflict if it has finished."""
+        return self._govern(ref, "cancel", api.Governed, None)
+
+    def impact(self, ref: str) -> api.Governed:
+        """The effects of revoking or erasing an asset: descendants, aliases, and organisations that fetched them."""
+        return self._endpoint.call("GET", "govern", segment(ref) + "/impact", api.Governed)
+
+    def revoke(self, ref: str, reason: str, *, descendants: bool = False) -> api.Governed:
+        """Mark an asset and its translations on the ledger as not to be used. This can't be undone.
+
+        Raises Invalid for `org/name` without a version, and Conflict if it was already revoked for another reason.
+
+        Args:
+            reason: The text that readers see, up to 1,000 characters.
+            descendants: Also revoke all assets made from it that you can govern.
+        """
+        return self._govern(ref, "revoke", api.Governed, api.Revoke(reason=reason, descendants=descendants))
+
+    def attest(
+        self,
+        ref: str | api.AssetDocument,
+        outcome: api.Repeated,
+        machine: Mapping[str, str],
+        *,
+        detail: str = "",
+        organisation: str | None = None,
+        sign: str | PathLike[str] | None = None,
+    ) -> api.Attestation:
+        """Record on the ledger the outcome of repeating a training, or of testing a translation on your hardware.
+
+        You need not govern the asset. Raises Conflict if it is unfinished, or your organisation attested it 20 times.
+
+        Args:
+            outcome: `MATCH`, `MISMATCH` or `DIFFERENT-ENVIRONMENT`.
+            machine: The class of the machine, as 1 to 20 properties.
+            detail: A comment of up to 1,000 characters.
+        """
+        document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
+        body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
+        body.organisation = organisation or self.profile.organisation
+        if sign is not None:
+            from polyshare.client.auth.signing import sign as make
+            from polyshare.client.auth.signing import signer
+            from polyshare.verify.attestations import statement
+
+            by = signer(body.organisation)
+            body.signature = make(Path(sign), statement(document.address, by, outcome, machine, detail))
+        return self._govern(document.id, "attest", api.Attestation, body)
+
+    def conform(self, translation: str, statement: api.Statement) -> api.Conformance:
+        """Attest a translation with measured figures. Raises Invalid if the statement is about other files.
+
+        Args:
+            translation: A reference to the translation.
+            statement: The `statement` that `polyshare conform --json` prints.
+        """
+        path = segment(translation) + "/conformance"
+        return self._endpoint.call("POST", "translate", path, api.Conformance, statement)
+
+    def erase(self, ref: str, *, confirm: str) -> api.Governed:
+        """Delete the files, metadata and salts of an asset and its translations. Raises Conflict if it is unfinished.
+
+        Args:
+            confirm: The asset's UUID, because an erasure can't be undone.
+        """
+        return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm))
+
+    def prune(
+        self,
+        name: str,
+        *,
+        keep: int | None = None,
+        older_than: float | None = None,
+        confirm: Sequence[str] | None = None,
+    ) -> api.Pruned:
+        """Show which old versions of a name can be erased. With `confirm`, erase them and their translations.
+
+        Versions with an alias, sources of other assets, and the newest usable version always stay.
+
+        Args:
+            name: `org/name`, or a name in your profile's organisation.
+            keep: The number of newest usable versions to keep.
+            older_than: Erase only versions that are older than this many seconds.
+            confirm: The UUIDs of the `versions` of an earlier answer. Those that are needed by now are kept.
+        """
+        if "/" not in name and self.profile.organisation:
+            name = f"{self.profile.organisation}/{name}"
+
+        def send(ids: list[str] | None) -> api.Pruned:
+            return self._govern(name, "prune", api.Pruned, api.Prune(keep=keep, older_than=older_than, confirm=ids))
+
+        if not confirm:
+            return send(None)
+        answers = [send(list(confirm[at : at + api.MAX_PRUNED])) for at in range(0, len(confirm), api.MAX_PRUNED)]
+        versions = [one for answer in answers for one in answer.versions]
+        return api.Pruned(erased=True, versions=versions, kept=answers[-1].kept, bytes=sum(a.bytes for a in answers))
+
+    def usage(self, *, organisation: str | None = None) -> api.Usage:
+        """The stored bytes and the quota of the organisations in which you can publish, with the bytes of each name.
+
+        Args:
+            organisation: Only this organisation.
+        """
+        return self._endpoint.call("GET", "catalogue", "/usage", api.Usage, query={"organisation": organisation})
+
+    def audit(
+        self, *, organisation: str | None = None, asset: str | None = None, cursor: str | None = None
+    ) -> api.AuditLog:
+        """One page of the audit log, newest first.
+
+        Args:
+            asset: Only the entries about this asset.
+        """
+        query = {"organisation": organisation, "asset": asset, "cursor": cursor}
+        return self._endpoint.call("GET", "govern", "/audit", api.AuditLog, query=query)
+
+    def _govern(self, ref: str, action: str, kind: type[_T], body: object) -> _T:
+        return self._endpoint.call("POST", "govern", f"{segment(ref)}/{action}", kind, body)
+
+    # == Credentials ==
+    # Tokens, keys and links are secrets: anyone who has one can use it.
+
+    def inbox_credentials(self, organisation: str | None = None) -> api.InboxCredentials:
+        """Get an S3 key to upload datasets to the organisation's inbox."""
+        body = api.AskInboxCredentials(organisation=organisation or self.profile.organisation)
+        return self._endpoint.call("POST", "register_dataset", "/inbox", api.InboxCredentials, body)
+
+    def web_link(self) -> str:
+        """A link that opens the registry's page once, signed in as this client, within two minutes."""
+        code = self._endpoint.call("POST", "page", "/sign-in", api.SignInCode).code
+        page = function_url(self.profile.url, "page").rstrip("/")
+        # Browsers send the cookies of 127.0.0.1 to every port there, also to servers of other users.
+        page = page.replace("//127.0.0.1:", f"//{secrets.token_hex(8)}.localhost:")
+        return f"{page}/sign-in?{urlencode({'code': code})}"
+
+    def issuer(self) -> api.Issuer | None:
+        """The registry's OpenID Connect issuer, if it has one."""
+        return self._endpoint.call("GET", "page", "/invitation", api.Invitation).issuer
+
+    def invitation(self, url: str | None = None) -> str:
+        """A link for `polyshare join` that gives somebody this client's token, once and within a week.
+
+        Args:
+            url: The registry's address for the invited person. Default: the address that this client uses.
+        """
+        body = api.AskSignInCode(invitation=True)
+        code = self._endpoint.call("POST", "page", "/sign-in", api.SignInCode, body).code
+        pinned = self._endpoint.call("GET", "page", "/invitation", api.Invitation)
+        return f"{function_url(url or self.profile.url, 'page').rstrip('/')}/#{code}.{pinned.digest}"
+
+    def create_token(
+        self, name: str, *, role: str = "publisher", organisation: str | None = None, seconds: float = 90 * 86_400
+    ) -> api.MachineToken:
+        """Create a token for a machine, such as a CI job. Only this answer contains the secret.
+
+        Raises Conflict if the name is in use, and Forbidden if you lack the role or use a machine's token yourself.
+
+        Args:
+            name: The token's name in its organisation.
+            role: `reader`, `publisher` or `admin`.
+            seconds: Its lifetime, up to 366 days.
+        """
+        body = {"name": name, "role": role, "organisation": organisation, "seconds": seconds}
+        return self._endpoint.call("POST", "govern", "/tokens", api.MachineToken, body)
+
+    def tokens(self, organisation: str | None = None) -> api.MachineTokens:
+        """The valid tokens of an organisation: all for its admins, for others their own."""
+        query = {"organisation": organisation}
+        return self._endpoint.call("GET", "govern", "/tokens", api.MachineTokens, query=query)
+
+    def revoke_token(self, name: str, organisation: str | None = None) -> api.MachineTokens:
+        """Revoke a token at once, and return the others. Raises NotFound unless `tokens` lists it.
+
+        Args:
+            name: The token's name.
+        """
+        query = {"organisation": organisation}
+        return self._endpoint.call("POST", "govern", f"/tokens{segment(name)}/revoke", api.MachineTokens, query=query)
+
+    # == Subscriptions ==
+    # A webhook gets a signed CloudEvent when an asset that you can read changes.
+
+    def add_webhook(
+        self,
+        url: str,
+        on: str | Sequence[str] | None = None,
+        *,
+        only: str | None = None,
+        organisation: str | None = None,
+    ) -> api.Webhook:
+        """Subscribe to events. The answer contains the secret of the signatures.
+
+        The webhook ends with your access, at its `expires`. The same call again enables, renews and returns the same
+        webhook. Raises Forbidden if the registry's operator doesn't permit the destination.
+
+        Args:
+            url: The receiver.
+            on: Some of `dataset`, `imported`, `trained`, `translated`, `failed`, `alias` and `revoked`. Default: all.
+            only: `org` or `org/name`: only these assets and their translations.
+        """
+        names = on.replace(",", " ").split() if isinstance(on, str) else on
+        body = {"url": url, "on": names, "only": only, "organisation": organisation or self.profile.organisation}
+        return self._endpoint.call("POST", "webhooks", "/", api.Webhook, body)
+
+    def webhooks(self) -> api.Webhooks:
+        """Your webhooks with their failures. Admins get all of their organisations."""
+        return self._endpoint.call("GET", "webhooks", "/", api.Webhooks)
+
+    def test_webhook(self, webhook: str) -> api.WebhookTest:
+        """Send a test event now. If it arrives, pending events follow. Raises NotFound.
+
+        Args:
+            webhook: Its id.
+        """
+        return self._endpoint.call("POST", "webhooks", f"{segment(webhook)}/test", api.WebhookTest)
+
+    def remove_webhook(self, webhook: str) -> api.Webhooks:
+        """Delete a webhook with its pending events, and return the others. Raises NotFound.
+
+        Args:
+            webhook: Its id.
+        """
+        return self._endpoint.call("POST", "webhooks", f"{segment(webhook)}/remove", api.Webhooks)

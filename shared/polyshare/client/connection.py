@@ -1,0 +1,24 @@
+"""The state of a client, which the functions behind its methods take as their first argument."""
+
+from __future__ import annotations
+
+import ssl
+
+from polyshare.client.endpoint import Endpoint
+from polyshare.client.files.cache import Cache
+from polyshare.client.profile import Profile
+from polyshare.transport.connections import Connections
+
+
+class Connection:
+    """One caller's access to one registry."""
+
+    def __init__(self, profile: Profile, cache: Cache | None = None) -> None:
+        connections = Connections(
+            https_only=profile.url.startswith("https://"),
+            tls=lambda: ssl.create_default_context(cadata=profile.authority or None),
+        )
+        self.profile = profile
+        self.endpoint = Endpoint(profile, connections)
+        self.cache = cache
+        self.successor: Profile | None = None  # see proofs.ledger.trusted

@@ -1,0 +1,1 @@
+"""Proofs from the ledger, and the checks of documents against them."""

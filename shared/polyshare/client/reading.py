@@ -1,0 +1,83 @@
+"""Read the files of assets. Each function first checks the asset's document against the ledger."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from os import PathLike
+from pathlib import Path
+
+from polyshare import api
+from polyshare.client.connection import Connection
+from polyshare.client.files.download import open_listing
+from polyshare.client.files.fetch import Fetched, fetch
+from polyshare.client.files.next_version import Edited
+from polyshare.client.files.reader import File, Reader
+from polyshare.client.proofs.documents import check, checked_document
+from polyshare.client.proofs.ledger import trusted
+from polyshare.disk.folder import hash_sources
+from polyshare.disk.progress import Progress
+from polyshare.domain.changes import Changes
+from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.selection import Selection
+from polyshare.errors import Conflict, Invalid
+
+
+def fetch_asset(
+    connection: Connection,
+    ref: str | api.AssetDocument,
+    folder: Path,
+    paths: Sequence[str],
+    *,
+    part: str,
+    force: bool,
+    progress: Progress,
+) -> Fetched:
+    """Download an asset's files into a folder."""
+    document, report = check(connection, ref, proven=False)  # `verify` says what is open
+    fetched = fetch(
+        connection.endpoint,
+        document,
+        folder,
+        paths,
+        part=part,
+        force=force,
+        progress=progress,
+        cache=connection.cache,
+        trust_root=trusted(connection).trust_root(),
+    )
+    return replace(fetched, revoked_sources=report.revoked_sources, document=document)
+
+
+def list_files(connection: Connection, ref: str | api.AssetDocument) -> Listing:
+    return open_listing(connection.endpoint, checked_document(connection, ref), cache=connection.cache)
+
+
+def diff(connection: Connection, old: str, new: str | PathLike[str], progress: Progress) -> Changes:
+    """Compare an asset with another one, if `new` is a text, or else with a folder."""
+
+    def digests(ref: str) -> dict[str, str]:
+        listing = open_listing(connection.endpoint, checked_document(connection, ref, proven=False))
+        if found := {file.path: file.sha256 for file in listing}:
+            return found
+        raise Conflict(f"{ref} has no files: see polyshare status {ref}")
+
+    before = digests(old)
+    if isinstance(new, str):
+        return Changes.between(before, digests(new))
+    selection = Edited.read(Path(new)).selection(Selection())
+    sources = hash_sources(Path(new), progress, selection, links=True)
+    return Changes.between(before, {source.path: source.hashed.digest.sha256.hex() for source in sources})
+
+
+def open_file(connection: Connection, ref: str | api.AssetDocument, path: str | Listed) -> File:
+    """Open a file of an asset. Raises Invalid if there is none at this path."""
+    if isinstance(ref, api.AssetDocument) and not isinstance(path, str):
+        document = ref  # `list_files` has checked it
+    else:
+        document = checked_document(connection, ref)
+    listing = open_listing(connection.endpoint, document) if isinstance(path, str) else [path]
+    found = next((file for file in listing if path in (file, file.path)), None)
+    if found is None:
+        raise Invalid(f"{document.id} has no file {path!r}: polyshare show {document.id} --files lists them")
+    return File(Reader(connection.endpoint, document.id, found), 1 << 20)

@@ -1,0 +1,1 @@
+"""Registration of datasets, models and translations."""

@@ -1,0 +1,101 @@
+"""A next version with the same files and other metadata. No file is transferred: the registry reuses them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any
+
+from msgspec.json import encode
+
+from polyshare import api
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.files.download import Remote
+from polyshare.client.files.upload import register
+from polyshare.client.proofs.documents import checked_document
+from polyshare.client.registration import next_metadata
+from polyshare.client.registration.request import Details, signed
+from polyshare.disk.progress import Progress
+from polyshare.domain import inheritance
+from polyshare.domain.assets import Visibility
+from polyshare.domain.inheritance import Fields
+from polyshare.domain.listing import Listing
+from polyshare.domain.metadata import Scalar
+from polyshare.errors import Conflict, Invalid
+from polyshare.verify.document import files_of, manifest_of
+from polyshare.verify.signature import FIELD
+
+
+def edit(connection: Connection, ref: str, details: Details, progress: Progress) -> api.Registered:
+    """See `Client.edit`."""
+    document = _editable(connection, ref)
+    before = next_metadata.fields_of(document)
+    fields = _edited_fields(connection, document, details.metadata, details.unset)
+    if details.sign is None and encode(fields, order="sorted") == encode(inheritance.stated(before), order="sorted"):
+        raise Conflict(f"{ref} already has this metadata: change a field with --meta, or remove one with --unset")
+    if details.sign is None and FIELD in before:
+        progress.note(f"{next_metadata.label(document)} is signed, but the new version is not: that needs --sign")
+    assert document.content is not None
+    root = bytes.fromhex(document.content.root)
+    common: dict[str, Any] = {
+        "organisation": document.organisation,
+        "name": document.name,
+        "metadata": signed(document.kind, document.organisation, document.name, fields, lambda: root, details.sign),
+        "visibility": Visibility(queries.status(connection, document.id).visibility or Visibility.PRIVATE),
+        "files": _same_files(connection, document),
+    }
+    if document.kind == "dataset":
+        return register(connection.endpoint, "register_dataset", "/", api.RegisterDataset(**common), (), progress)
+    request = api.RegisterImportedModel(**common, trained_on=_trained_on(document))
+    return register(connection.endpoint, "register_model", "/imported", request, (), progress)
+
+
+def _editable(connection: Connection, ref: str) -> api.AssetDocument:
+    """The checked document. Raises Invalid or Conflict if a next version with its files would mislead."""
+    document = checked_document(connection, ref)
+    if document.kind not in ("dataset", "imported_model"):
+        raise Invalid(
+            f"{ref} was made by a job, so a next version needs a job too: "
+            "for a model, run polyshare model add --like with the metadata"
+        )
+    if document.name is None:
+        raise Invalid(f"{ref} has no name, so it has no next version: fetch it, and register the folder with --name")
+    document.refuse_revoked(ref, "its files can't become a new version by an edit")
+    newest = queries.document(connection, f"{document.organisation}/{document.name}")
+    if newest.id != document.id:
+        raise Conflict(f"an edit of {ref} would undo later versions: edit {next_metadata.label(newest)}")
+    return document
+
+
+def _edited_fields(
+    connection: Connection, document: api.AssetDocument, changes: Fields, unset: Collection[str]
+) -> dict[str, Scalar]:
+    """Raises Invalid for a field that can't be removed."""
+    before = inheritance.stated(next_metadata.fields_of(document))
+    if unknown := [name for name in unset if inheritance.without(before, [name]) == before]:
+        known = ", ".join(sorted(before)) or "none"
+        raise Invalid(f"{next_metadata.label(document)} has no field {unknown[0]!r} to remove; its fields: {known}")
+    fields = inheritance.merged(inheritance.without(before, unset), changes)
+    return next_metadata.with_card(fields, next_metadata.card_of(connection, document), unset) if unset else fields
+
+
+def _same_files(connection: Connection, document: api.AssetDocument) -> list[api.File]:
+    """The stored objects of an asset, as a registration declares them."""
+    objects = list(Listing.of(manifest_of(files_of(document))))
+    batches = Remote(connection.endpoint, document.id).signed(one for one in objects if one.parts_root)
+    parts = {one.path: signed.parts for batch in batches for one, signed in batch}
+    return [
+        api.File(path=one.path, size=one.size, digest=str(one.digest), parts=parts.get(one.path, [])) for one in objects
+    ]
+
+
+def _trained_on(document: api.AssetDocument) -> list[str]:
+    """The datasets that an imported model states. Raises Conflict if the caller can't read one."""
+    relatives = {relative.address: relative for relative in document.lineage}
+    found = []
+    for address in relatives[document.address].parents:
+        dataset = relatives[address].id
+        if dataset is None:
+            raise Conflict(f"you can't read the dataset {address}, which the next version must state: ask its owner")
+        found.append(dataset)
+    return found

@@ -1,0 +1,161 @@
+"""Register a model that the platform trains."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from os import PathLike
+from pathlib import Path
+from typing import Any
+
+from polyshare import api
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.proofs.documents import checked_document
+from polyshare.client.registration import next_metadata, training_packages
+from polyshare.client.registration.like import request_of
+from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
+from polyshare.disk import folder
+from polyshare.disk.folder import Source
+from polyshare.disk.progress import Progress
+from polyshare.domain.assets import Visibility
+from polyshare.domain.manifest import commitment
+from polyshare.domain.selection import Selection
+from polyshare.domain.values import flat_parameters
+from polyshare.errors import Conflict, Invalid
+from polyshare.jobs.channels import PACKAGES
+from polyshare.verify.document import content_of
+from polyshare.verify.signature import training_root
+
+
+@dataclass(frozen=True, slots=True)
+class Training:
+    """The user's choices for a training. `Client.add_model` explains the fields."""
+
+    like: str | None
+    dataset: str | None
+    inputs: Mapping[str, str]
+    parameters: Mapping[str, Any]
+    options: Mapping[str, Any]  # further fields of api.RegisterModel; None stands for the default
+
+
+@dataclass(frozen=True, slots=True)
+class Code:
+    """The user's training code. `Client.add_model` explains the fields."""
+
+    source: str | PathLike[str] | None
+    requirements: str | PathLike[str] | None
+    selection: Selection
+    follow_links: bool
+
+
+def add_model(
+    connection: Connection, training: Training, code: Code, details: Details, progress: Progress
+) -> api.Registered:
+    """See `Client.add_model`."""
+    requirements = training_packages.find(code.requirements, code.source, training.inputs, progress)
+    sources = _hash_code(code, requirements, progress)
+    defaults: dict[str, Any] = {}
+    earlier_root = None
+    if training.like is not None:
+        earlier = _earlier_model(connection, training.like, details)
+        defaults = request_of(connection.endpoint, earlier)
+        earlier_root = earlier.request.request["source"] if earlier.request else None
+        details = _details_like(connection, earlier, details)
+    request = _request(connection, training, details, defaults)
+    if sources and all(file.path != request.program for file in sources):
+        raise Invalid(f"the source has no file {request.program!r}: set program to the file to run")
+    if requirements is not None:
+        training_packages.add_packages(
+            connection, request, requirements, progress, required=bool(code.requirements), signed=bool(details.sign)
+        )
+
+    def register(files: list[Source]) -> api.Registered:
+        request.source = declared_files(files) or request.source
+        if details.sign is not None:
+            root = _pin(connection, request, next_metadata.root(files).hex() if files else earlier_root)
+            owner, name = request.organisation, request.name
+            request.metadata = signed("model", owner, name, details.metadata, lambda: root, details.sign)
+        return submit(connection, "register_model", "/", request, files, progress)
+
+    try:
+        return register(folder.pack(sources))
+    except Invalid as error:
+        if not error.message.startswith("the source has no file"):
+            raise
+    return register(sources)  # an older registry doesn't accept a program in a pack
+
+
+def _hash_code(code: Code, requirements: Path | None, progress: Progress) -> list[Source]:
+    if code.source is None:
+        return []
+    root = Path(code.source)
+    files = folder.hash_sources(root, progress, code.selection, links=code.follow_links, keeps_empty=True)
+    files = training_packages.without_passwords(files, requirements, progress)
+    return files + folder.empty_folders(root, code.selection)
+
+
+def _earlier_model(connection: Connection, ref: str, details: Details) -> api.AssetDocument:
+    """The model to imitate. It is verified if the user signs, so that the registry can't choose the signed fields."""
+    if details.sign is None:
+        return queries.document(connection, ref)
+    return checked_document(connection, ref)
+
+
+def _details_like(connection: Connection, earlier: api.AssetDocument, details: Details) -> Details:
+    """Take the name and a private visibility from an earlier model, unless the user chose them."""
+    visibility = details.visibility
+    if visibility is None and queries.status(connection, earlier.id).visibility == Visibility.PRIVATE:
+        visibility = Visibility.PRIVATE
+    name, organisation = details.name or earlier.name, details.organisation or earlier.organisation
+    return replace(details, name=name, organisation=organisation, visibility=visibility)
+
+
+def _request(
+    connection: Connection, training: Training, details: Details, defaults: Mapping[str, Any]
+) -> api.RegisterModel:
+    """The request without new code. The user's choices replace `defaults`, the fields of an earlier request."""
+    fields = {**defaults, **{name: value for name, value in training.options.items() if value is not None}}
+    channels = defaults.get("inputs", {})
+    has_other_data = training.dataset is not None or any(name != PACKAGES for name in training.inputs)
+    if has_other_data:
+        fields["dataset"] = training.dataset
+        channels = {name: ref for name, ref in channels.items() if name == PACKAGES}
+    fields["inputs"] = {**channels, **training.inputs}
+    if "image" not in fields:
+        raise Invalid("a training needs an image, such as uv:sklearn")
+    owner, short = split_name(connection, details.name, details.organisation)
+    fields["parameters"] = defaults.get("parameters", {}) | flat_parameters(training.parameters)
+    return api.RegisterModel(
+        **fields, organisation=owner, name=short, metadata=dict(details.metadata), visibility=details.visibility
+    )
+
+
+def _pin(connection: Connection, request: api.RegisterModel, source: str | None) -> bytes:
+    """The root of a training to sign: see `training_root`. `source` is the content root of its code.
+
+    Inputs are verified and named by their ids, the environment by its digest: so the registry can't choose others.
+    """
+    from polyshare.sandbox.environment import resolve  # late: only a signed training needs the sandbox
+
+    if "@sha256:" not in request.image:
+        request.image = resolve(request.image)
+    named = dict(request.inputs) if request.dataset is None else {**request.inputs, "dataset": request.dataset}
+    commitments = {}
+    for channel, reference in named.items():
+        document = checked_document(connection, reference)
+        content = content_of(document)
+        if content is None:
+            raise Conflict(f"{reference} has no files yet: a training can use it when it is finished")
+        commitments[channel] = commitment(bytes.fromhex(content.salt), bytes.fromhex(content.root)).hex()
+        named[channel] = document.id
+    request.dataset, request.inputs = named.pop("dataset", None), named
+    return training_root(
+        {
+            "environment": request.image,
+            "inputs": commitments,
+            "parameters": request.parameters,
+            "program": request.program if source else None,
+            "source": source,
+        }
+    )
