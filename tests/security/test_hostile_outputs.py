@@ -16,6 +16,7 @@ import pytest
 
 from polyshare.errors import Invalid
 from polyshare.jobs import steps
+from polyshare.jobs.remote import read_document
 from polyshare.jobs.steps import Place
 from polyshare.sandbox.run import Finished
 from polyshare.translation import isolated_find, translators
@@ -102,7 +103,7 @@ def publish(platform: Platform, work: Path, fill: Callable[[Path], None]) -> dic
     steps.log_path(work).write_bytes(b"\x1b]0;title\x07 \xff the end\n")
     begun = {"started": 0, "inputs": [], "sandbox": "none", "gaps": []}
     with httpx.Client(trust_env=False) as client:
-        assert steps.publish(job, client, Place(work, work), platform.jobs[job.id], begun, DONE, {})
+        assert steps.publish(job, client, Place(work, work), read_document(platform.jobs[job.id]), begun, DONE, {})
     return platform.completions[job.id]
 
 

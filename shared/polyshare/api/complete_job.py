@@ -80,7 +80,7 @@ class JobDocument(Struct, kw_only=True):
     contract: int = 1
     """The revision of the interface of training code."""
     parameters: dict[str, Any] = {}
-    limits: dict[str, int] = {}
+    limits: dict[str, int | float] = {}
     estimates: dict[str, int] = {}
     """Limits that suit the inputs. The runner fits those that are not in `limits` to its machine, up to `maxima`."""
     maxima: dict[str, int] = {}

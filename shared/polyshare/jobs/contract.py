@@ -12,7 +12,7 @@ import re
 import shutil
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -78,18 +78,27 @@ class Layout:
             shutil.copyfile(file, self.work / "launcher" / file.name)
 
 
+@dataclass(frozen=True, slots=True)
+class Invocation:
+    """How a training's request calls its code."""
+
+    parameters: Mapping[str, Any] = field(default_factory=dict)
+    program: str | None = None
+    revision: int = 1  # see REVISION
+
+
 def training(
-    environment: Prepared, layout: Layout, request: Mapping[str, Any], channels: list[str], limits: Limits, log: Path
+    environment: Prepared, layout: Layout, invocation: Invocation, channels: list[str], limits: Limits, log: Path
 ) -> Run:
-    """Set up the run for a training's request or job document, whose inputs are in `layout`. Raises Invalid."""
-    parameters, program = request.get("parameters") or {}, request.get("program") or None
+    """Set up the run of a training whose inputs are in `layout`. Raises Invalid."""
+    parameters, program = invocation.parameters, invocation.program
     named = [name for name in channels if name != CODE and not (name == PACKAGES and layout.has_packages)]
     write_config(layout, parameters, named)
     variables = environ(parameters, named, limits, program, code=layout.code.is_dir())
     if limits.gpus and environment.reference.startswith("uv:"):
         variables["LD_LIBRARY_PATH"] = "/usr/local/nvidia/lib64"  # GKE mounts the driver outside the linker's path
     run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
-    if layout.code.is_dir() and request.get("contract", 1) > 1 and run.command[0] == "python":
+    if layout.code.is_dir() and invocation.revision > 1 and run.command[0] == "python":
         writable = tuple(replace(one, writable=True) if one.host == layout.code else one for one in run.mounts)
         used = scratch.measure([layout.code], Limits(disk_bytes=sys.maxsize, files=sys.maxsize))
         limits = replace(limits, disk_bytes=limits.disk_bytes + used.size, files=limits.files + used.files)
@@ -108,7 +117,8 @@ def with_packages(run: Run, layout: Layout) -> Run:
 
 def _launched(run: Run, layout: Layout, *arguments: str) -> Run:
     more = [Mount(layout.work / "launcher", _LAUNCHER)]
-    more += [Mount(layout.channel(PACKAGES), install.WHEELS)] if layout.has_packages else []
+    if layout.has_packages:
+        more.append(Mount(layout.channel(PACKAGES), install.WHEELS))
     return replace(run, command=("python", "-c", _LAUNCH, *arguments), mounts=(*run.mounts, *more))
 
 

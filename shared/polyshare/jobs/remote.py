@@ -9,7 +9,10 @@ from functools import partial
 from typing import Any, TypeVar
 
 import httpx
+import msgspec
 
+from polyshare.api import JobDocument
+from polyshare.domain import decoding
 from polyshare.errors import Conflict, Invalid, Mismatch, Unavailable
 from polyshare.jobs.job import Job
 from polyshare.sandbox.run import never
@@ -56,13 +59,11 @@ class Remote:
         self._cancelled = cancelled
         self._trace: dict[str, str] = {}
 
-    def start(self) -> dict[str, Any]:
-        """Start the attempt. Returns the job document."""
-        document = self._post("start", {"attempt": self._job.attempt})
-        if not isinstance(document, dict):
-            raise Unavailable("complete_job answered start without a job document")
-        if document.get("traceparent"):
-            self._trace = {"traceparent": str(document["traceparent"])}
+    def start(self) -> JobDocument:
+        """Start the attempt."""
+        document = read_document(self._post("start", {"attempt": self._job.attempt}))
+        if document.traceparent:
+            self._trace = {"traceparent": document.traceparent}
         return document
 
     def progress(self, stage: str, log_tail: str) -> None:
@@ -160,6 +161,17 @@ class Remote:
             if self._cancelled():
                 raise Fenced(f"job {self._job.id} was cancelled")
             time.sleep(min(left, 0.2))
+
+
+def read_document(value: object) -> JobDocument:
+    """Read a job document of any release: unknown fields are ignored, and null is the default. Raises Unavailable."""
+    problem = "complete_job answered start without a job document"
+    if not isinstance(value, dict):
+        raise Unavailable(problem)
+    try:
+        return decoding.convert({name: field for name, field in value.items() if field is not None}, JobDocument)
+    except msgspec.ValidationError as error:
+        raise Unavailable(f"{problem}: {error}") from error
 
 
 def _is_problem(answer: httpx.Response) -> bool:

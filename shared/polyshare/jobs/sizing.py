@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any, cast
+from typing import cast
 
+from polyshare.api import JobDocument
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Status
@@ -31,6 +32,8 @@ _RAISED_BY = {  # by the status of a run
 _GIB = 1024**3
 _UNIT = 64 * 1024**2  # of unpacked inputs
 _DISK_PER_FILE = 256 * 1024
+_PROCESSES_PER_CORE = 128
+_TRANSLATION_PROCESSES = 1024
 _CLUSTER_MAXIMA = {"memory_bytes": 8 * _GIB, "disk_bytes": 64 * _GIB}  # of defaults: a pod has to fit a usual node
 _SMALLEST = Limits()
 
@@ -54,32 +57,46 @@ def estimate(unpacked_bytes: int) -> dict[str, int]:
     }
 
 
-def limits_of(document: Mapping[str, Any], capacity: Capacity | None = None, cores: int = 1) -> Limits:
-    """The limits for a job's document (api.JobDocument). Raises Invalid.
+def limits_of(document: JobDocument, capacity: Capacity | None = None, cores: int = 1) -> Limits:
+    """The limits of a job. Raises Invalid."""
+    limits = fit(document.limits, document.estimates, document.maxima, capacity, cores)
+    if document.action == "translate" and "processes" not in document.limits:
+        return replace(limits, processes=_TRANSLATION_PROCESSES)
+    return limits
+
+
+def fit(
+    requested: Mapping[str, float],
+    estimates: Mapping[str, int],
+    maxima: Mapping[str, int],
+    capacity: Capacity | None = None,
+    cores: int = 1,
+) -> Limits:
+    """Complete the requested limits with defaults that suit the inputs and the machine. Raises Invalid.
 
     On one machine, a limit reserves nothing, so defaults are generous. A cluster, which has no `capacity`, reserves
     what a job may use. `cores` is the number that the runner gave the job.
     """
-    estimates = {**estimate(0), **document.get("estimates", {})}
-    memory, disk, maxima = estimates["memory_bytes"], estimates["disk_bytes"], document.get("maxima", {})
+    estimates = {**estimate(0), **estimates}
+    memory, disk = estimates["memory_bytes"], estimates["disk_bytes"]
     if capacity is None:
         maxima = {**_CLUSTER_MAXIMA, **maxima}
     else:
         memory = max(_SMALLEST.memory_bytes, _share(capacity.memory, memory))
         disk = max(_SMALLEST.disk_bytes, _share(capacity.disk, disk))
     defaults = {"memory_bytes": memory, "disk_bytes": disk, "cpus": cores}
-    chosen = {name: min(value, maxima.get(name, value)) for name, value in defaults.items()}
-    chosen |= document.get("limits") or {}
+    bounded = {name: min(value, maxima.get(name, value)) for name, value in defaults.items()}
+    chosen = {**bounded, **requested}
     limits = Limits.from_json(chosen)
-    processes = 1024 if document.get("action") == "translate" else 128 * (1 + limits.cpus)
+    processes = _PROCESSES_PER_CORE * (1 + limits.cpus)
     files = max(_SMALLEST.files, limits.disk_bytes // _DISK_PER_FILE)
     return Limits.from_json({"processes": processes, "files": files, **chosen})
 
 
-def check_translation(document: Mapping[str, Any], capacity: Capacity | None, limits: Limits) -> None:
+def check_translation(document: JobDocument, capacity: Capacity | None, limits: Limits) -> None:
     """Raises Invalid if the model is too large for the machine or the limits. Only the list of its files is used."""
-    sizes = {item["path"]: item["size"] for item in (document.get("channels") or {}).get("model", [])}
-    options = document.get("translate") or {}
+    sizes = {item["path"]: item["size"] for item in document.channels.get("model", [])}
+    options = document.translate or {}
     need = footprint.of(sizes, options.get("file"), options.get("dtype"))
     start = f"the model has {need.weights / _GIB:.1f} GiB, so its translation needs at least"
     for kind, in_all, each, there, limit in (
@@ -93,23 +110,23 @@ def check_translation(document: Mapping[str, Any], capacity: Capacity | None, li
             raise Invalid(f"{start} {each / _GIB:.1f} GiB of {kind}; the limit is {limit / _GIB:.1f}. {more}")
 
 
-def with_advice(finished: Finished, document: Mapping[str, Any], limits: Limits) -> Finished:
+def with_advice(finished: Finished, document: JobDocument, limits: Limits) -> Finished:
     """If a run exceeded a limit, add to its reason how to raise that limit."""
     if finished.status not in _RAISED_BY or not finished.raisable:
         return finished
     return replace(finished, reason=f"{finished.reason.rstrip('.')}. {advice(finished.status, document, limits)}")
 
 
-def advice(exceeded: Status, document: Mapping[str, Any], limits: Limits) -> str:
+def advice(exceeded: Status, document: JobDocument, limits: Limits) -> str:
     """A sentence that names the option or setting which raises a limit of this job."""
-    name, is_translation = _RAISED_BY[exceeded], document.get("action") == "translate"
-    if exceeded in (document.get("limits") or {}):  # files and processes, which only the operator can set
+    name, is_translation = _RAISED_BY[exceeded], document.action == "translate"
+    if exceeded in document.limits:  # files and processes, which only the operator can set
         return f'The operator can raise "{exceeded}" in POLYSHARE_JOB_LIMITS'
     if is_translation and exceeded == "processes":
         return "This limit is fixed: save the model with fewer workers, such as n_jobs=1"
     command = "polyshare translate" if is_translation else "polyshare model add"
     text = f"To raise the limit, run {command} with a higher {OPTIONS[name]}"
-    if getattr(limits, name) >= document.get("maxima", {}).get(name, float("inf")):
+    if getattr(limits, name) >= document.maxima.get(name, float("inf")):
         text += f', after the operator has raised "{name}" in POLYSHARE_JOB_MAXIMA'
     return text
 

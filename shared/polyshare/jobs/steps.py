@@ -12,6 +12,7 @@ from typing import Any
 
 import httpx
 
+from polyshare.api import JobDocument
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.errors import Invalid, PolyshareError, Unavailable, printable
 from polyshare.jobs import contract, files, outputs, packages, results, sizing
@@ -24,6 +25,7 @@ from polyshare.sandbox import environment, gpus
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
+from polyshare.translation import isolated_find
 
 _ENTRY = ("path", "size", "digest", "parts")
 TRANSLATION_RUNS = 3  # at a time, with one thread each: converter, gate, native run
@@ -56,7 +58,7 @@ class Fetched:
     """A prepared training: the run, and the data that `publish` needs."""
 
     run: Run
-    document: Mapping[str, Any]
+    document: JobDocument
     begun: Mapping[str, Any]  # of the run record
 
 
@@ -99,7 +101,7 @@ def publish(
     job: Job,
     client: httpx.Client,
     place: Place,
-    document: Mapping[str, Any],
+    document: JobDocument,
     begun: Mapping[str, Any],
     finished: Finished,
     machine: Mapping[str, str],
@@ -124,7 +126,7 @@ def _attempt(
     act: Callable[[_Attempt], dict[str, Any] | None],
     *,
     cancelled: Callable[[], bool] = never,
-    document: Mapping[str, Any] | None = None,
+    document: JobDocument | None = None,
 ) -> bool:
     """Call `act` and report the completion that it returns, if any. Returns False if this attempt is fenced."""
     remote = Remote(job, client, cancelled=cancelled)
@@ -164,7 +166,7 @@ class _Attempt:
     def __init__(
         self,
         job: Job,
-        document: Mapping[str, Any],
+        document: JobDocument,
         remote: Remote,
         place: Place,
         reporter: Reporter,
@@ -183,11 +185,11 @@ class _Attempt:
         self._log = log_path(place.work)
         self._log.parent.mkdir(exist_ok=True)
         self._record = Record(job.id, job.attempt, job.action, place.builder, limits=self._limits, log=self._log)
-        self._record.asset = str(document.get("asset") or "")
-        self._record.parameters = dict(document.get("parameters") or {})
-        self._record.program = str(document.get("program") or "")
-        self._record.environment = str(document.get("environment") or "")
-        self._record.inputs = dict(document.get("inputs") or {})
+        self._record.asset = document.asset
+        self._record.parameters = dict(document.parameters)
+        self._record.program = document.program or ""
+        self._record.environment = document.environment or ""
+        self._record.inputs = dict(document.inputs)
         self._record.machine = environment.machine_class(self._limits.cpus)
         if place.gpus and (found := gpus.models()):
             self._record.machine |= {"accelerator": found[0], "driver": found[1]}
@@ -206,7 +208,7 @@ class _Attempt:
 
     def _ingest(self) -> dict[str, Any]:
         self._report.stage("fetching")
-        (listed,) = self._document["channels"]["inbox"]
+        (listed,) = self._document.channels["inbox"]
         entries = ingest(self._remote, listed, self._place.work, self._report.say)
         return self._completion("ingested", entries, {}) | {"run": {}}  # a dataset has no run record
 
@@ -217,7 +219,8 @@ class _Attempt:
         """Prepare the environment and the inputs of a training."""
         prepared = self._prepare(self._record.environment)
         self._layout.make()
-        run = contract.training(prepared, self._layout, self._document, self._fetch(), self._limits, self._log)
+        invocation = contract.Invocation(self._document.parameters, self._document.program, self._document.contract)
+        run = contract.training(prepared, self._layout, invocation, self._fetch(), self._limits, self._log)
         run = replace(run, cores=self._place.cores_for(self._limits.cpus))
         self._record.wheels = packages.installed(prepared, self._layout)
         if not self._layout.has_packages:
@@ -262,10 +265,10 @@ class _Attempt:
         return self._completion("trained", entries, metadata, report=report)
 
     def _translate(self) -> dict[str, Any]:
-        from polyshare.translation import isolated_find, pipeline
+        from polyshare.translation import pipeline  # late: the steps of a training start faster without it
 
-        chosen = dict(self._document.get("translate") or {})
-        pinned = [str(self._record.environment), str(self._document.get("gate") or "")]
+        chosen = self._document.translate or {}
+        pinned = [self._record.environment, self._document.gate or ""]
         options = pipeline.Options.from_json({name: value for name, value in chosen.items() if value is not None})
         sizing.check_translation(self._document, self._place.capacity, self._limits)
         sandbox = self._sandbox("uv:")
@@ -358,7 +361,7 @@ class _Attempt:
         self._report.stage("fetching")
         named, unpacked = list[str](), []
         try:
-            for channel, items in (self._document.get("channels") or {}).items():
+            for channel, items in self._document.channels.items():
                 entries = [Entry.from_json({key: item.get(key) for key in _ENTRY}) for item in items]
                 manifest = Manifest.of(entries)
                 if manifest.is_packed:

@@ -11,6 +11,8 @@ import pytest
 from polyshare.jobs import remote
 from polyshare.jobs.job import Job
 
+DOCUMENT = {"job": "j", "attempt": 1, "action": "train", "asset": "a", "organisation": "o", "deadline": 0}
+
 
 def client(answers: list[httpx.Response | None]) -> httpx.Client:
     def answer(request: httpx.Request) -> httpx.Response:
@@ -37,8 +39,13 @@ def test_request_that_outlasts_the_patience_is_repeated(
     monkeypatch.setattr(remote, "_TIMEOUT", httpx.Timeout(0.1))
     monkeypatch.setattr(time, "monotonic", lambda real=time.monotonic: real() * 1000)  # 0.1 s count as 100
     monkeypatch.setattr(remote.Remote, "_sleep", lambda self, seconds: None)
-    answers = [None, httpx.Response(200, json={})]
+    answers = [None, httpx.Response(200, json=DOCUMENT)]
     job = Job("j", 1, "ingest", "http://localhost", "token", time.time() + 1000)
     with client(answers) as http:
         act(remote.Remote(job, http), http)
     assert not answers
+
+
+def test_document_can_have_unknown_fields_nulls_and_fractional_limits() -> None:
+    document = remote.read_document(DOCUMENT | {"new": 1, "parameters": None, "limits": {"wall_seconds": 1.5}})
+    assert (document.parameters, document.limits) == ({}, {"wall_seconds": 1.5})

@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import Any
 
 import httpx
-import msgspec
 import pytest
 
+from polyshare.api import JobDocument
 from polyshare.catalogue.tables import assets, files
 from polyshare.domain.assets import Action
 from polyshare.errors import Invalid
-from polyshare.jobs.sizing import Capacity, advice, limits_of
+from polyshare.jobs.sizing import Capacity, advice, fit, limits_of
 from polyshare.jobs.steps import Place, perform
 from polyshare.operations.jobs.requests import begin
 from polyshare.sandbox import environment, machine
@@ -24,7 +24,7 @@ MIB, GIB = 1024**2, 1024**3
 SERVER = Capacity(memory=64 * GIB, disk=1000 * GIB)
 
 
-def document_for(path: str, size: int, action: str = "train", **settings: Any) -> dict[str, Any]:
+def document_for(path: str, size: int, action: str = "train", **settings: Any) -> JobDocument:
     """The document of a job whose dataset has files with this suffix, and this size together."""
     world, count = World("sizing", settings), -(-size // (16 * MIB))
     dataset = world.dataset({f"{n}{path}": b"%d" % n for n in range(count)}).id
@@ -38,7 +38,7 @@ def document_for(path: str, size: int, action: str = "train", **settings: Any) -
         world.post("translate", "/", {"model": model, "example": dataset})
     world.deliver()
     (job,) = world.runner.queue.values()
-    return dict(msgspec.to_builtins(begin(world.ports, job.id, job.token, job.attempt)))
+    return begin(world.ports, job.id, job.token, job.attempt)
 
 
 @pytest.mark.parametrize("action", ["train", "translate"])
@@ -55,7 +55,7 @@ def test_defaults_follow_the_machine() -> None:
     small = limits_of(document_for(".csv", 1000), SERVER)
     assert (small.memory_bytes, small.disk_bytes) == (32 * GIB, 500 * GIB)
     assert limits_of(document_for(".parquet", 512 * MIB), SERVER).memory_bytes == 56 * GIB
-    assert limits_of({"limits": {"cpus": 64}}, SERVER).processes > 64 * 64
+    assert fit({"cpus": 64}, {}, {}, SERVER).processes > 64 * 64
 
 
 def test_the_operators_settings_bound_the_defaults() -> None:

@@ -87,10 +87,11 @@ def test_registration_trace_continues_through_anchor_and_training(http: HttpWorl
 
 def test_job_calls_continue_the_trace_of_the_registration() -> None:
     requests: list[tuple[str, str | None]] = []
+    document = {"job": "j", "attempt": 1, "action": "train", "asset": "a", "organisation": "o", "deadline": 0} | SENT
 
     def answer(request: httpx.Request) -> httpx.Response:
         requests.append((request.url.path.rpartition("/")[2], request.headers.get("traceparent")))
-        return httpx.Response(200, json=SENT) if request.url.path.endswith("/start") else httpx.Response(204)
+        return httpx.Response(200, json=document) if request.url.path.endswith("/start") else httpx.Response(204)
 
     job = Job("j", 1, "train", "http://functions.invalid/complete_job", "token", deadline=2e9)
     remote = Remote(job, httpx.Client(transport=httpx.MockTransport(answer)))

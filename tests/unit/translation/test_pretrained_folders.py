@@ -2,6 +2,7 @@
 
 import pytest
 
+from polyshare.api import JobDocument
 from polyshare.errors import Invalid
 from polyshare.jobs.sizing import Capacity, check_translation
 from polyshare.sandbox.limits import Limits
@@ -57,7 +58,8 @@ def test_a_wrong_choice_lists_the_models(file, tmp_path):
 def check(file, memory=64, disk=500, limit=32):
     files = [{"path": f"model-0000{n}-of-00004.safetensors", "size": 4 * GIB} for n in range(1, 5)]
     files += [{"path": "small.onnx", "size": 1}, {"path": "small.onnx_data", "size": GIB}]
-    document = {"action": "translate", "channels": {"model": files}, "translate": {"file": file}}
+    document = JobDocument(job="j", attempt=1, action="translate", asset="a", organisation="o", deadline=0)
+    document.channels, document.translate = {"model": files}, {"file": file}
     check_translation(document, Capacity(memory * GIB, disk * GIB), Limits(limit * GIB, disk_bytes=disk * GIB))
 
 

@@ -108,9 +108,13 @@ def _run(
 ) -> None:
     """Run the training. Raises Conflict if it fails."""
     reference = request["environment"]
+    invocation = contract.Invocation(
+        request.get("parameters") or {}, request.get("program"), request.get("contract", 1)
+    )
     try:
         prepared, sandbox = prepare(reference, cache, say), choose(reference)
-        finished = sandbox.run(contract.training(prepared, layout, request, channels, limits, layout.work / "run.log"))
+        run = contract.training(prepared, layout, invocation, channels, limits, layout.work / "run.log")
+        finished = sandbox.run(run)
     except (KeyError, TypeError) as error:
         raise Invalid(f"the training's request is malformed: {error!r}") from error
     if finished.status != "done":

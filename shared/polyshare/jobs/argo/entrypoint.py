@@ -17,6 +17,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import httpx
+import msgspec
 
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
@@ -26,7 +27,7 @@ from polyshare.jobs.argo.placement import find_node, size_claim
 from polyshare.jobs.argo.pod import Cluster, Volume, dumps, in_queue, manifest
 from polyshare.jobs.argo.sandbox import ClusterSandbox
 from polyshare.jobs.job import Job
-from polyshare.jobs.remote import Remote
+from polyshare.jobs.remote import Remote, read_document
 from polyshare.jobs.reporter import Reporter
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared, ignore_log
@@ -110,7 +111,7 @@ class Step:
         fetched = steps.fetch(self._job, self._client, place)
         if fetched is None:
             return False
-        state = {"document": fetched.document, "begun": fetched.begun}
+        state = {"document": msgspec.to_builtins(fetched.document), "begun": fetched.begun}
         (self._root / "state.json").write_text(json.dumps(state))
         described = manifest(fetched.run, self._run, self._cluster, self._volume)
         in_queue(described, self._cluster, self._job)
@@ -138,13 +139,14 @@ class Step:
         """Upload the run's results and report its outcome."""
         state = json.loads((self._root / "state.json").read_bytes())
         place = self._place()
-        limits = Limits.from_json(state["document"].get("limits") or {})
+        document = read_document(state["document"])
+        limits = Limits.from_json(document.limits)
         last = keep_log(self._api(), outcome.pod, steps.log_path(place.work), limits)
         machine = dict(outcome.machine)
         if limits.gpus:
             machine |= {"accelerator": self._cluster.gpu_resource, "driver": "unknown"}
         finished = with_last_lines(outcome.finished, last)
-        return steps.publish(self._job, self._client, place, state["document"], state["begun"], finished, machine)
+        return steps.publish(self._job, self._client, place, document, state["begun"], finished, machine)
 
     def perform(self) -> bool:
         """Do the whole job in this step; each of its runs is a Job of its own."""

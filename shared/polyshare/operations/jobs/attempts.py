@@ -18,7 +18,7 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.job import Job as Attempt
-from polyshare.jobs.sizing import limits_of
+from polyshare.jobs.sizing import fit
 from polyshare.operations.jobs.requests import readable_inputs
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.registration import job_limits
@@ -130,7 +130,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -
     request = asset.request or {}
     chosen, estimates = request.get("limits") or {}, job_limits.estimates(connection, asset.id)
     maxima = job_limits.maxima(ports.settings, row.action)
-    limits = limits_of({"limits": chosen, "estimates": estimates, "maxima": maxima})
+    limits = fit(chosen, estimates, maxima)
     useful = min(estimates["cpus"], maxima.get("cpus", estimates["cpus"])) if row.action is Action.TRAIN else 1
     linked = sa.select(parents.c.parent).where(parents.c.asset == asset.id)
     read = sa.or_(files.c.asset == asset.id, files.c.asset.in_(linked)) & (files.c.part != "report")

@@ -72,7 +72,7 @@ def try_training(devices: tuple[Path, ...], cache: Path, say: Callable[[str], No
         with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
             layout, log = contract.Layout(Path(folder)), Path(folder, "run.log")
             layout.make()
-            run = contract.training(prepared, layout, {}, [], limits, log)
+            run = contract.training(prepared, layout, contract.Invocation(), [], limits, log)
             finished = sandbox.run(gpus.granted(replace(run, command=("python", "-c", _TRAINING)), devices))
             if finished.status == "done":
                 return Finding(what, True, log.read_text(errors="replace").splitlines()[-1])
