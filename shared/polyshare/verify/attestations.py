@@ -67,7 +67,12 @@ def check_attestations(
         detail += f"; unsigned: {_few(unsigned)}"
     if hidden := len(digests) - len({digest(one) for one in shown}):
         detail += f"; {hidden} more on the ledger, which this document doesn't have"
-    outcome = Outcome.REFUTED if against else Outcome.PROVEN if others and not hidden else Outcome.OPEN
+    if against:
+        outcome = Outcome.REFUTED
+    elif others and not hidden:
+        outcome = Outcome.PROVEN
+    else:
+        outcome = Outcome.OPEN
     yield Check("reproduced", outcome, detail, needed=False)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -12,7 +12,9 @@ import msgspec
 from polyshare.api import AssetDocument
 from polyshare.disk.hashing import hash_files, sha256_files
 from polyshare.disk.progress import Progress, Silent, with_progress
+from polyshare.disk.scan import scan
 from polyshare.domain import decoding
+from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
@@ -64,12 +66,10 @@ def identify(
         raise Invalid(f"{path} does not exist")
     if path.name == DOCUMENT and path.is_file():
         path = path.parent
+    if document is not None and path.is_dir():
+        return _documented(path, "", client, progress, partial, document)
     if document is not None:
-        return (
-            _documented(path, "", client, progress, partial, document)
-            if path.is_dir()
-            else _alone(path, document, client, progress)
-        )
+        return _alone(path, document, client, progress)
     if path.is_dir() and (path / DOCUMENT).exists():
         return _documented(path, "", client, progress, partial)
     if place := _place(path):
@@ -104,41 +104,77 @@ def _documented(
     document = _read(file or folder / DOCUMENT, client)
     if isinstance(document, Check):
         return LocalFiles(None, [document])
-
-    def is_meant(path: str) -> bool:
-        return not inner or path == inner or path.startswith(inner + "/")
-
     try:
         expected = listed_files(document, file.parent if file else folder)
     except (PolyshareError, OSError) as error:
         detail = f"the asset's list of files is invalid: {error}"
         return LocalFiles(document, [Check("files", Outcome.REFUTED, detail)])
-    there, others = _below(folder)
-    present = [file for file in expected if is_meant(file.path) and file.path in there]
-    paths, sizes = (there[file.path] for file in present), (file.size for file in present)
-    hashed = with_progress(sha256_files, paths, sizes, progress)
-    wrong = []
-    if changed := [file.path for file, sha256 in zip(present, hashed, strict=True) if file.sha256 != sha256.hex()]:
-        wrong.append(Check("files", Outcome.REFUTED, f"changed since registration: {_few(changed)}"))
-    missing = [file.path for file in expected if is_meant(file.path) and file.path not in there]
-    if missing and not partial:
-        wrong.append(Check("files", Outcome.REFUTED, f"missing, or not a regular file: {_few(missing)}"))
-    known = {file.path for file in present} | {DOCUMENT, *(one.path for one in files_of(document) if one.path == LIST)}
-    if file is not None and file.resolve().is_relative_to(folder.resolve()):
-        known.add(file.resolve().relative_to(folder.resolve()).as_posix())
-    if extra := sorted(path for path in {*there, *others} - known if is_meant(path)):
-        detail = f"not files of the asset: {_few(extra)}; remove them, or verify single files"
-        wrong.append(Check("files", Outcome.REFUTED, detail))
-    if not present and not wrong:
-        wrong.append(Check("files", Outcome.REFUTED, "none of the asset's files are here"))
-    if wrong:
-        return LocalFiles(document, wrong)
+    comparison = _compare(folder, inner, expected, _own_files(document, folder, file), progress)
+    if problems := comparison.problems(partial=partial):
+        return LocalFiles(document, [Check("files", Outcome.REFUTED, problem) for problem in problems])
     if not inner and has_incomplete_files(folder):
         detail = f"{PARTIAL} has other files, of an interrupted download: fetch again, or remove it"
         return LocalFiles(document, [Check("files", Outcome.OPEN, detail)])
-    size = sum(file.size for file in present)
-    detail = f"{len(present)} file{'s' * (len(present) != 1)}, {size:,} bytes, as registered"
-    return _matching(document, detail, len(present), len(expected), missing)
+    present = comparison.present
+    detail = f"{_count(len(present))}, {sum(one.size for one in present):,} bytes, as registered"
+    return _matching(document, detail, len(present), len(expected), comparison.missing)
+
+
+@dataclass(frozen=True, slots=True)
+class _Comparison:
+    """How the files of a folder differ from those of an asset."""
+
+    present: Sequence[Listed]
+    changed: Sequence[str]
+    missing: Sequence[str]
+    extra: Sequence[str]
+
+    def problems(self, *, partial: bool) -> list[str]:
+        """The reasons why these are not the asset's files. With `partial`, files may be missing."""
+        found = []
+        if self.changed:
+            found.append(f"changed since registration: {_few(self.changed)}")
+        if self.missing and not partial:
+            found.append(f"missing, or not a regular file: {_few(self.missing)}")
+        if self.extra:
+            found.append(f"not files of the asset: {_few(self.extra)}; remove them, or verify single files")
+        if not self.present and not found:
+            found.append("none of the asset's files are here")
+        return found
+
+
+def _compare(
+    folder: Path, inner: str, expected: Iterable[Listed], ignored: set[str], progress: Progress
+) -> _Comparison:
+    """Hash the files at or below `inner`, and compare them with the expected ones."""
+
+    def is_meant(path: str) -> bool:
+        return not inner or path == inner or path.startswith(inner + "/")
+
+    regular, special = _below(folder)
+    present, missing = list[Listed](), list[str]()
+    for file in expected:
+        if not is_meant(file.path):
+            continue
+        if file.path in regular:
+            present.append(file)
+        else:
+            missing.append(file.path)
+    paths, sizes = (regular[file.path] for file in present), (file.size for file in present)
+    hashed = with_progress(sha256_files, paths, sizes, progress)
+    changed = [file.path for file, sha256 in zip(present, hashed, strict=True) if file.sha256 != sha256.hex()]
+    unknown = {*regular, *special} - {file.path for file in present} - ignored
+    return _Comparison(present, changed, missing, extra=sorted(filter(is_meant, unknown)))
+
+
+def _own_files(document: AssetDocument, folder: Path, file: Path | None) -> set[str]:
+    """The paths in a folder that describe the asset: its document, its list of files, and the `file` of a proof."""
+    own = {DOCUMENT}
+    if any(one.path == LIST for one in files_of(document)):
+        own.add(LIST)
+    if file is not None and file.resolve().is_relative_to(folder.resolve()):
+        own.add(file.resolve().relative_to(folder.resolve()).as_posix())
+    return own
 
 
 def _matching(
@@ -175,8 +211,6 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
 
 def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
-    from polyshare.disk.scan import scan
-
     if client is None:
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])
     found, hidden = scan(path, links=True)
@@ -188,7 +222,7 @@ def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFi
         hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
         known = content_root(Entry(name, one.digest) for (name, _), one in zip(found, hashed, strict=True)).hex()
     skipped = f"; {len(hidden)} hidden files or folders skipped" if hidden else ""
-    detail = f"{len(found)} file{'s' * (len(found) != 1)}, found in the registry by content{skipped}"
+    detail = f"{_count(len(found))}, found in the registry by content{skipped}"
     checks = [Check("files", Outcome.PROVEN, detail)]
     try:
         page = client.list(sha256=known) if alone else client.by_content(bytes.fromhex(known))
@@ -258,6 +292,10 @@ def _below(folder: Path) -> tuple[dict[str, str], list[str]]:
                 else:
                     others.append(above + entry.name)
     return regular, others
+
+
+def _count(files: int) -> str:
+    return "1 file" if files == 1 else f"{files} files"
 
 
 def _few(paths: Sequence[str]) -> str:

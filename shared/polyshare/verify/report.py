@@ -170,6 +170,16 @@ def _claims(report: Report) -> Iterator[Check]:
     if migrated := migration(document):
         yield _claim(report, "migrated", _REGISTERED, migrated)
     yield from _origin(report, document)
+    yield from _job_claims(report, document)
+    if any(check.name == "signature" for check in report.checks):
+        yield _claim(report, "signed", ("record", "signature"), _detail(report, "signature"))
+    yield _claim(report, "not revoked", ("block", "ledger", "revocation"), f"as of {at}")
+    for name in (SOURCES, "newest", "reproduced", "same content", "newer proof"):
+        yield from (check for check in report.checks if check.name == name)
+
+
+def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
+    """The claim about a model's training or a translation's agreement. A dataset has none."""
     if document.result is not None and document.result.outcome == FAILED:
         name = "training" if document.kind == Kind.MODEL.label else "agreement"
         yield _unproven(_claim(report, name, _RESULT, "the job failed"))
@@ -179,11 +189,6 @@ def _claims(report: Report) -> Iterator[Check]:
         yield Check("training", Outcome.OPEN, "imported: the platform did not train it", needed=False)
     elif document.kind == Kind.TRANSLATION.label:
         yield _agreement(report, document)
-    if any(check.name == "signature" for check in report.checks):
-        yield _claim(report, "signed", ("record", "signature"), _detail(report, "signature"))
-    yield _claim(report, "not revoked", ("block", "ledger", "revocation"), f"as of {at}")
-    for name in (SOURCES, "newest", "reproduced", "same content", "newer proof"):
-        yield from (check for check in report.checks if check.name == name)
 
 
 def _detail(report: Report, name: str) -> str:
