@@ -16,13 +16,20 @@ def channel_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) ->
     An input with the role `dataset` has two channels, train and test: its folders of these names. Its other files
     belong to train. The role of another input is its channel: the folder of that name, or all files.
     """
-    if role != "dataset":
-        folder = f"{role}/"
-        has_folder = role != CODE and any(path_of(file).startswith(folder) for file in files)
-        for file in files:
-            if not has_folder or path_of(file).startswith(folder):
-                yield role, path_of(file).removeprefix(folder if has_folder else ""), file
-        return
+    if role == "dataset":
+        return _dataset_files(files, path_of)
+    return _role_files(role, files, path_of)
+
+
+def _role_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:
+    has_folder = role != CODE and any(path_of(file).startswith(f"{role}/") for file in files)
+    prefix = f"{role}/" if has_folder else ""
+    for file in files:
+        if path_of(file).startswith(prefix):
+            yield role, path_of(file).removeprefix(prefix), file
+
+
+def _dataset_files(files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:
     others = {path for path in map(path_of, files) if not path.startswith(("train/", "test/"))}
     if others:  # a file in train/ takes precedence over one with the same path outside it
         others -= {path.removeprefix("train/") for path in map(path_of, files) if path.startswith("train/")}

@@ -79,42 +79,11 @@ def follow(
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     """
-    started = time.monotonic()
-    answered = started
-    seen = ran = False
-    while True:
-        if cancelled():
-            api.delete(JOBS, name)
-            return Outcome(Finished("cancelled", "it was cancelled", None, 0, 0, 0))
+    watch = _Watch(api, name, limits, patience, on_log, on_stage, is_bound, images, since=time.monotonic())
+    answered = time.monotonic()
+    while not cancelled():
         try:
-            job, pod = api.get(JOBS, name), pod_of(api, name)
-            seen = seen or job is not None
-            if job is None and (seen or time.monotonic() - started > _CREATION):
-                reason = "was deleted while it ran" if seen else "was not created: see step `run` of its workflow"
-                raise Disrupted(f"the Job {name} {reason}")
-            waits = job is not None and (job.get("spec") or {}).get("suspend")
-            if waits and ran:  # it would start again among the files that it left
-                raise Disrupted("the cluster's queue ended it to run others")
-            outcome = _outcome(api, job, pod, limits)
-            if waits:
-                started = time.monotonic()
-                on_stage("waiting")
-                on_log("waiting: for its turn in the cluster's queue\n")
-            elif outcome is None and seen:
-                ran = ran or (pod is not None and bool(_state(pod, RUN).get("running")))
-                on_stage("running" if ran else "waiting")
-                if problem := _start_problem(api, name, pod, images):
-                    on_log(f"waiting: {problem.text}\n")
-                    if _is_hopeless(api, pod, problem, time.monotonic() - started, patience):
-                        outcome = _give_up(api, name, problem.text, limits)
-                elif pod is not None:
-                    _supervise(api, pod, limits, on_log)
-                if outcome is not None and is_bound and _NO_NODE in outcome.finished.reason:
-                    raise Disrupted(f"there is no more room where its volume is; {outcome.finished.reason}")
-            if outcome is not None:
-                if outcome.pod:
-                    on_stage("running")
-                    on_log(_tail(api, outcome.pod))
+            if (outcome := watch.poll()) is not None:
                 return outcome
             answered = time.monotonic()
         except Disrupted:
@@ -122,7 +91,77 @@ def follow(
         except Unavailable:
             if time.monotonic() - answered > patience:
                 raise
-        time.sleep(min(_SLOWEST_POLL, _POLL + (time.monotonic() - started) / 60))
+        time.sleep(min(_SLOWEST_POLL, _POLL + watch.seconds() / 60))
+    api.delete(JOBS, name)
+    return Outcome(Finished("cancelled", "it was cancelled", None, 0, 0, 0))
+
+
+@dataclass(slots=True)
+class _Watch:
+    """The state of `follow` between its polls."""
+
+    api: KubernetesApi
+    name: str
+    limits: Limits
+    patience: float
+    on_log: Callable[[str], None]
+    on_stage: Callable[[str], None]
+    is_bound: bool
+    images: str
+    since: float
+    was_created: bool = False
+    has_run: bool = False
+
+    def seconds(self) -> float:
+        """The time since the watch began, or since the Job left the cluster's queue."""
+        return time.monotonic() - self.since
+
+    def poll(self) -> Outcome | None:
+        """Look at the run once, and report its state. Returns its outcome if it has ended."""
+        job, pod = self.api.get(JOBS, self.name), pod_of(self.api, self.name)
+        self._check_exists(job)
+        is_queued = job is not None and (job.get("spec") or {}).get("suspend")
+        if is_queued and self.has_run:  # it would start again among the files that it left
+            raise Disrupted("the cluster's queue ended it to run others")
+        outcome = _outcome(self.api, job, pod, self.limits)
+        if is_queued:
+            self.since = time.monotonic()
+            self.on_stage("waiting")
+            self.on_log("waiting: for its turn in the cluster's queue\n")
+        elif outcome is None and self.was_created:
+            outcome = self._poll_unfinished(pod)
+        if outcome is not None and outcome.pod:
+            self.on_stage("running")
+            self.on_log(_tail(self.api, outcome.pod))
+        return outcome
+
+    def _check_exists(self, job: Object | None) -> None:
+        if job is not None:
+            self.was_created = True
+        elif self.was_created:
+            raise Disrupted(f"the Job {self.name} was deleted while it ran")
+        elif self.seconds() > _CREATION:
+            raise Disrupted(f"the Job {self.name} was not created: see step `run` of its workflow")
+
+    def _poll_unfinished(self, pod: Object | None) -> Outcome | None:
+        if pod is not None and _state(pod, RUN).get("running"):
+            self.has_run = True
+        self.on_stage("running" if self.has_run else "waiting")
+        if problem := _start_problem(self.api, self.name, pod, self.images):
+            return self._await_start(pod, problem)
+        if pod is not None:
+            _supervise(self.api, pod, self.limits, self.on_log)
+        return None
+
+    def _await_start(self, pod: Object | None, problem: _Problem) -> Outcome | None:
+        """Report why the run can't start. Returns a failure if waiting longer is useless."""
+        self.on_log(f"waiting: {problem.text}\n")
+        if not _is_hopeless(self.api, pod, problem, self.seconds(), self.patience):
+            return None
+        outcome = _give_up(self.api, self.name, problem.text, self.limits)
+        if self.is_bound and _NO_NODE in outcome.finished.reason:
+            raise Disrupted(f"there is no more room where its volume is; {outcome.finished.reason}")
+        return outcome
 
 
 def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> str:

@@ -8,12 +8,16 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 WARNING = ".polyshare-warning"  # a file in the output folder
+_OFF = ("", "0", "false", "no", "off")  # values that turn a switch off
+_READS_PARAMETERS = re.compile(r"SM_HP|SM_USER_ARGS|hyperparameters\.json")
+_FLAG = re.compile(r"--(\w[\w-]*)?")
+_READS_PAIRS = re.compile(r"iter\(sys.argv|argv\[1::2")
 _DECLARES = re.compile(r"(.*\.)?(add_argument|add_option|option|DEFINE_\w+)")
 _PARSES = re.compile(r".*\.parse_(known_)?args")
 _TAKES_COMMAND = re.compile(r".*\.add_subparsers|click\.(argument|group)")
@@ -24,120 +28,201 @@ _DERIVES_OPTIONS = re.compile(  # from classes, functions or texts
 
 def as_sagemaker(parameters: Mapping[str, object]) -> list[str]:
     """All parameters, as `mapping.to_cmd_args` of the SageMaker Training Toolkit writes them."""
-    pairs = ((f"--{name}" if name[1:] else f"-{name}", _text(parameters[name])) for name in sorted(parameters))
-    return [word for pair in pairs for word in pair]
+    words = []
+    for name in sorted(parameters):
+        dashes = "--" if len(name) > 1 else "-"
+        words += [dashes + name, _text(parameters[name])]
+    return words
 
 
 def choose(code: Path, program: Path, parameters: Mapping[str, object]) -> tuple[list[str], list[str]]:
     """The program's arguments, and the names of the parameters that it seems to ignore."""
     script = _Script([node for tree in _modules(code, program) for node in ast.walk(tree)])
-    before, after, others = list[str](), list[str](), {}
+    before_command, after_command = list[str](), list[str]()
+    undeclared = {}
     for name, value in sorted(parameters.items()):
         option = script.options.get(name) or script.options.get(name.replace("-", "_"))
         if option is None:
-            others[name] = value
-        elif f"'SM_HP_{name.upper()}'" not in option.keywords.get("default", ""):
-            is_global = option.call.replace(".add_argument", ".add_subparsers") in script.calls
-            (before if is_global else after).extend(option.words(value))
-    takes_train = script.takes_train()
-    if script.is_open and not (takes_train and script.reads_parameters):
-        after, others = after + as_sagemaker(others), {}
-    return [*before, *["train"] * takes_train, *after], [] if script.reads_parameters else list(others)
+            undeclared[name] = value
+        elif option.defaults_to_variable(name):
+            continue
+        elif script.is_global(option):
+            before_command += option.words(value)
+        else:
+            after_command += option.words(value)
+    command = ["train"] if script.takes_train() else []
+    follows_image_contract = bool(command) and script.reads_parameters
+    if script.has_unknown_options and not follows_image_contract:
+        after_command += as_sagemaker(undeclared)
+        undeclared = {}
+    ignored = [] if script.reads_parameters else list(undeclared)
+    return [*before_command, *command, *after_command], ignored
 
 
 @dataclass(frozen=True)
 class _Option:
+    """An option that a script declares."""
+
     flag: str
     call: str  # such as parser.add_argument
     keywords: Mapping[str, str]  # as source text
 
+    def defaults_to_variable(self, parameter: str) -> bool:
+        """Whether the script already takes the option's default from the parameter's environment variable."""
+        return f"'SM_HP_{parameter.upper()}'" in self.keywords.get("default", "")
+
     def words(self, value: object) -> list[str]:
-        flag, _, opposite = self.flag.partition("/")  # click's --shuffle/--no-shuffle
-        action, text = self.keywords.get("action", ""), _text(value)
-        is_on = text.lower() not in ("", "0", "false", "no", "off")
+        """The arguments that set this option to a value."""
         if value is None and self.keywords.get("default", "None") == "None":
             return []
-        if opposite or "BooleanOptionalAction" in action:
-            return [flag if is_on else opposite or f"--no-{flag[2:]}"]
+        flag, text = self.flag.partition("/")[0], _text(value)
+        switch = self._switch_words(is_on=text.lower() not in _OFF)
+        if switch is not None:
+            return switch
+        if self.keywords.get("nargs", "'?'") != "'?'":
+            return [flag, *_items(text)]
+        if text.startswith("-") or "DEFINE_" in self.call:
+            return [f"{flag}={text}"]
+        return [flag, text]
+
+    def _switch_words(self, *, is_on: bool) -> list[str] | None:
+        """The arguments that turn this option on or off, or None if it is not a switch."""
+        flag, _, opposite = self.flag.partition("/")  # click's --shuffle/--no-shuffle
+        action = self.keywords.get("action", "")
+        if "BooleanOptionalAction" in action and not opposite:
+            opposite = f"--no-{flag[2:]}"
+        if opposite:
+            return [flag] if is_on else [opposite]
         if "'store_" in action or "is_flag" in self.keywords:
             return [flag] if is_on else []
         if self.keywords.get("type") == "bool" and self.call.endswith("add_argument"):
             return [flag, "True" if is_on else ""]  # bool("False") is true
-        if self.keywords.get("nargs", "'?'") != "'?'":
-            with suppress(ValueError, SyntaxError):
-                if isinstance(items := ast.literal_eval(text), list | tuple):
-                    return [flag, *map(str, items)]
-            return [flag, *text.split()]
-        return [f"{flag}={text}"] if text.startswith("-") or "DEFINE_" in self.call else [flag, text]
+        return None
 
 
 class _Script:
     """The use of the command line by a program and its modules."""
 
     def __init__(self, nodes: list[ast.AST]) -> None:
-        calls = [(ast.unparse(node.func), node) for node in nodes if isinstance(node, ast.Call)]
-        self.calls = {name for name, _ in calls}
+        self._calls = [(ast.unparse(node.func), node) for node in nodes if isinstance(node, ast.Call)]
+        self._called = {name for name, _ in self._calls}
+        self._functions = {node.name for node in nodes if isinstance(node, ast.FunctionDef)}
+        self._expressions = [ast.unparse(node) for node in nodes if isinstance(node, ast.Compare | ast.Subscript)]
+        self._texts = _texts(nodes)
+        self.reads_parameters = any(map(_READS_PARAMETERS.search, self._texts))
         self.options: dict[str, _Option] = {}
-        self.is_open = any(map(_DERIVES_OPTIONS.fullmatch, self.calls))  # it has options of unknown names
-        self.reads_parameters = any(re.search(r"SM_HP|SM_USER_ARGS|hyperparameters\.json", t) for t in _texts(nodes))
-        self._has_command = any(map(_TAKES_COMMAND.fullmatch, self.calls))
-        functions = {node.name for node in nodes if isinstance(node, ast.FunctionDef)}
-        for name, call in calls:
+        self.has_unknown_options = self._calls_any(_DERIVES_OPTIONS)
+        self._has_positional = False
+        for name, call in self._calls:
             if _DECLARES.fullmatch(name):
                 self._declare(name, call)
-            elif name.endswith("Fire"):
-                self._has_command |= not call.args or ast.unparse(call.args[0]) not in functions
-        self._has_command |= "train" in functions and sum(name.endswith(".command") for name, _ in calls) > 1
-        uses = [ast.unparse(node) for node in nodes if isinstance(node, ast.Compare | ast.Subscript)]
-        self._has_command |= any("argv" in use and "'train'" in use for use in uses)
-        self._has_command |= "sys.argv[1]" in uses and not self.is_open and "train" in _texts(nodes)
-        self._has_parser = bool(self.options) or self.is_open or any(map(_PARSES.fullmatch, self.calls))
-        if not self._has_parser and any("argv" in use for use in uses):  # it may parse by hand
-            has_flags = any(re.fullmatch(r"--(\w[\w-]*)?", text) for text in _texts(nodes))
-            has_pairs = any(re.search(r"iter\(sys.argv|argv\[1::2", ast.unparse(call)) for _, call in calls)
-            self._has_parser = self.is_open = has_pairs or (has_flags and not self.reads_parameters)
+        self._has_command = self._has_positional or self._has_subcommands() or self._looks_for_train()
+        if not self._has_parser() and self._parses_by_hand():
+            self.has_unknown_options = True
 
     def takes_train(self) -> bool:
-        return self._has_command or not self._has_parser
+        """Whether the script expects the argument `train`, or ignores its arguments."""
+        return self._has_command or not self._has_parser()
+
+    def is_global(self, option: _Option) -> bool:
+        """Whether an option belongs to a parser with subcommands, so that it must precede the command."""
+        return option.call.replace(".add_argument", ".add_subparsers") in self._called
+
+    def _calls_any(self, pattern: re.Pattern[str]) -> bool:
+        return any(map(pattern.fullmatch, self._called))
+
+    def _has_parser(self) -> bool:
+        return bool(self.options) or self.has_unknown_options or self._calls_any(_PARSES)
+
+    def _has_subcommands(self) -> bool:
+        if self._calls_any(_TAKES_COMMAND):
+            return True
+        if any(name.endswith("Fire") and not self._wraps_function(call) for name, call in self._calls):
+            return True
+        commands = sum(name.endswith(".command") for name, _ in self._calls)  # of Typer or click
+        return "train" in self._functions and commands > 1
+
+    def _wraps_function(self, call: ast.Call) -> bool:
+        """Fire makes options from a single function, and subcommands from anything else."""
+        return bool(call.args) and ast.unparse(call.args[0]) in self._functions
+
+    def _looks_for_train(self) -> bool:
+        """Whether the script compares sys.argv with `train` itself."""
+        if any("argv" in expression and "'train'" in expression for expression in self._expressions):
+            return True
+        return "sys.argv[1]" in self._expressions and "train" in self._texts and not self.has_unknown_options
+
+    def _parses_by_hand(self) -> bool:
+        """Whether the script reads options from sys.argv without a library."""
+        if not any("argv" in expression for expression in self._expressions):
+            return False
+        if any(_READS_PAIRS.search(ast.unparse(call)) for _, call in self._calls):
+            return True
+        return any(map(_FLAG.fullmatch, self._texts)) and not self.reads_parameters
 
     def _declare(self, name: str, call: ast.Call) -> None:
+        """Record the option or the positional argument that a call declares."""
         texts = _texts([*call.args])
-        flags = [f"--{text}" for text in texts[:1]] if "DEFINE_" in name else [t for t in texts if t.startswith("-")]
         keywords = {str(keyword.arg): ast.unparse(keyword.value) for keyword in call.keywords}
-        if name.endswith("add_argument") and not flags:
-            is_list = keywords.get("nargs") in ("'*'", "argparse.REMAINDER")
-            self._has_command |= bool(texts) and not is_list
-            self.is_open |= not texts
+        if "DEFINE_" in name:  # Abseil writes the name without dashes
+            flags = [f"--{text}" for text in texts[:1]]
+        else:
+            flags = [text for text in texts if text.startswith("-")]
         for flag in flags:
-            option = _Option(flag, name, keywords)
-            word = flag.partition("/")[0].lstrip("-")
-            self.options[word] = option
-            self.options.setdefault(word.replace("-", "_"), option)
-            if "dest" in keywords and "action" not in keywords:
-                self.options.setdefault(keywords["dest"].strip("'"), option)
+            self._add(_Option(flag, name, keywords))
+        if flags or not name.endswith("add_argument"):
+            return
+        if not texts:  # the name is computed
+            self.has_unknown_options = True
+        elif keywords.get("nargs") not in ("'*'", "argparse.REMAINDER"):
+            self._has_positional = True
+
+    def _add(self, option: _Option) -> None:
+        """Make an option known under each name that a parameter can have."""
+        word = option.flag.partition("/")[0].lstrip("-")
+        self.options[word] = option
+        self.options.setdefault(word.replace("-", "_"), option)
+        if "dest" in option.keywords and "action" not in option.keywords:
+            self.options.setdefault(option.keywords["dest"].strip("'"), option)
 
 
 def _modules(code: Path, program: Path) -> Iterator[ast.AST]:
     """The program and the modules of the source that it imports, without those that are other programs."""
-    files, has_parser = [program], False
-    for file in files:  # which grows
+    files, program_parses = [program], False
+    for file in files:  # the loop appends the imported files
         try:
             tree = ast.parse(file.read_bytes())
         except (SyntaxError, ValueError, RecursionError):
             continue  # Python reports it
-        if file != program:
-            tree.body = [n for n in tree.body if not (isinstance(n, ast.If) and "__main__" in ast.unparse(n.test))]
-        nodes = list(ast.walk(tree))
-        called = {ast.unparse(node.func).rpartition(".")[2] for node in nodes if isinstance(node, ast.Call)}
-        parses = "ArgumentParser" in called and bool(called & {"parse_args", "parse_known_args"})
-        if not (has_parser and parses):
+        if file == program:
+            program_parses = _runs_argparse(tree)
             yield tree
-        has_parser |= parses and file == program
-        for node in nodes:
-            if isinstance(node, ast.Import | ast.ImportFrom):
-                level = getattr(node, "level", 0)
-                roots = file.parents[level - 1 : level] if level else (program.parent, code, code / "src")
-                files += [found for root in roots for found in _imported(root, node) if found not in files]
+        else:
+            tree.body = [node for node in tree.body if not _is_main_block(node)]
+            if not (program_parses and _runs_argparse(tree)):
+                yield tree
+        for imported in _imports_of(tree, file, (program.parent, code, code / "src")):
+            if imported not in files:
+                files.append(imported)
+
+
+def _is_main_block(node: ast.stmt) -> bool:
+    return isinstance(node, ast.If) and "__main__" in ast.unparse(node.test)
+
+
+def _runs_argparse(tree: ast.AST) -> bool:
+    called = {ast.unparse(node.func).rpartition(".")[2] for node in ast.walk(tree) if isinstance(node, ast.Call)}
+    return "ArgumentParser" in called and bool(called & {"parse_args", "parse_known_args"})
+
+
+def _imports_of(tree: ast.AST, file: Path, search_path: Sequence[Path]) -> Iterator[Path]:
+    """The files of the source that a module imports."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            level = getattr(node, "level", 0)  # the dots of a relative import
+            roots = file.parents[level - 1 : level] if level else search_path
+            for root in roots:
+                yield from _imported(root, node)
 
 
 def _imported(root: Path, node: ast.Import | ast.ImportFrom) -> Iterator[Path]:
@@ -146,6 +231,14 @@ def _imported(root: Path, node: ast.Import | ast.ImportFrom) -> Iterator[Path]:
         for part in f"{getattr(node, 'module', '') or ''}.{alias.name}".strip(".").split("."):
             path /= part
             yield from filter(Path.is_file, (path.with_suffix(".py"), path / "__init__.py"))
+
+
+def _items(text: str) -> list[str]:
+    """The items of a list that is written as a Python literal, or separated by spaces."""
+    with suppress(ValueError, SyntaxError):
+        if isinstance(items := ast.literal_eval(text), list | tuple):
+            return [str(item) for item in items]
+    return text.split()
 
 
 def _texts(nodes: list[ast.AST]) -> list[str]:
