@@ -54,20 +54,13 @@ class _Walk:
 
     def add(self, folder: str, prefix: str, above: tuple[Path, ...]) -> None:
         """`above` has the real path of this folder, and of those that led to it."""
-        try:
-            entries = list(os.scandir(folder))
-        except OSError as error:
-            raise Invalid(f"{folder} can't be read: {error.strerror}") from error
-        # macOS writes an accent as a character of its own.
-        named = {unicodedata.normalize("NFC", entry.name): entry for entry in entries}
-        if len(named) < len(entries):
-            twice = next(entry for entry in entries if entry not in named.values())
-            raise Invalid(f"{twice.path} exists twice, with its accents encoded in two ways: remove one")
-        for short, entry in named.items():
+        for short, entry in _entries(folder).items():
             if not prefix and is_own(short):  # of a fetched folder
                 continue
-            name, is_folder = prefix + short, os.path.isdir(entry) if entry.is_symlink() else entry.is_dir()
-            if not (self.selection.enters(name) if is_folder else self.selection.takes(name)):
+            name = prefix + short
+            is_folder = os.path.isdir(entry) if entry.is_symlink() else entry.is_dir()
+            is_selected = self.selection.enters(name) if is_folder else self.selection.takes(name)
+            if not is_selected:
                 self.left_out.append(name)
                 continue
             real = self._follow(Path(entry.path), above) if entry.is_symlink() else None
@@ -95,6 +88,20 @@ class _Walk:
                 "register its content with --follow-links, or leave it out with --exclude"
             )
         return real
+
+
+def _entries(folder: str) -> dict[str, os.DirEntry[str]]:
+    """The entries of a folder by their normalised names. Raises Invalid."""
+    try:
+        entries = list(os.scandir(folder))
+    except OSError as error:
+        raise Invalid(f"{folder} can't be read: {error.strerror}") from error
+    # macOS writes an accent as a character of its own.
+    named = {unicodedata.normalize("NFC", entry.name): entry for entry in entries}
+    if len(named) < len(entries):
+        twice = next(entry for entry in entries if entry not in named.values())
+        raise Invalid(f"{twice.path} exists twice, with its accents encoded in two ways: remove one")
+    return named
 
 
 def _is_in_hub_cache(link: Path, real: Path) -> bool:

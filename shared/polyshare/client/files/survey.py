@@ -29,31 +29,56 @@ def survey(
     folder: Path, listed: Sequence[Listed], progress: Progress, known: Mapping[str, Found] | None = None
 ) -> dict[str, Found]:
     """What exists at the listed paths. Files that are still as `known` are not read again."""
-    stamps = {file.path: stamp for file in listed if (stamp := stamp_of(f"{folder}/{file.path}"))}
+    stamps = _stamps(folder, listed)
+    if not stamps:
+        return {}
     links = {above for above in folders_above(stamps) if os.path.islink(f"{folder}/{above}")}
-    plausible = {(file.path.casefold(), file.size) for file in listed} if stamps else set()  # some systems ignore case
+    plausible = {(file.path.casefold(), file.size) for file in listed}  # some systems ignore case
     found: dict[str, Found] = {}
-    sizes: dict[str, int] = {}
+    sizes: dict[str, int] = {}  # of the files to hash
     for path, stamp in stamps.items():
-        mode, size, _, _ = stamp
-        if stat.S_ISDIR(mode):
-            continue
-        is_linked = stat.S_ISLNK(mode) or bool(links and links & folders_above([path]))
+        is_linked = _is_linked(path, stamp, links)
         before = known.get(path) if known else None
         if before and before.stamp == stamp and before.sha256 and not is_linked:
             found[path] = before
             continue
         found[path] = Found(stamp, "", is_linked)
-        if stat.S_ISLNK(mode) and os.path.isfile(folder / path):
-            mode, size = stat.S_IFREG, os.path.getsize(folder / path)
-        if stat.S_ISREG(mode) and (path.casefold(), size) in plausible:
+        size = _file_size(f"{folder}/{path}", stamp)
+        if size is not None and (path.casefold(), size) in plausible:
             sizes[path] = size
-    if sizes:
-        places = (f"{folder}/{path}" for path in sizes)
-        hashed = with_progress(sha256_files, places, sizes.values(), progress, "checking existing files")
-        for path, sha256 in zip(sizes, hashed, strict=True):
-            found[path] = found[path]._replace(sha256=sha256.hex())
+    for path, sha256 in _hash(folder, sizes, progress):
+        found[path] = found[path]._replace(sha256=sha256.hex())
     return found
+
+
+def _stamps(folder: Path, listed: Iterable[Listed]) -> dict[str, Stamp]:
+    """The stamps of the listed paths at which anything but a folder exists."""
+    stamps = {}
+    for file in listed:
+        stamp = stamp_of(f"{folder}/{file.path}")
+        if stamp and not stat.S_ISDIR(stamp[0]):
+            stamps[file.path] = stamp
+    return stamps
+
+
+def _is_linked(path: str, stamp: Stamp, linked_folders: set[str]) -> bool:
+    return stat.S_ISLNK(stamp[0]) or bool(linked_folders and linked_folders & folders_above([path]))
+
+
+def _file_size(place: str, stamp: Stamp) -> int | None:
+    """The size of a regular file, also behind a link; None for anything else."""
+    mode, size, _, _ = stamp
+    if stat.S_ISLNK(mode) and os.path.isfile(place):
+        return os.path.getsize(place)
+    return size if stat.S_ISREG(mode) else None
+
+
+def _hash(folder: Path, sizes: Mapping[str, int], progress: Progress) -> Iterable[tuple[str, bytes]]:
+    if not sizes:
+        return ()
+    places = (f"{folder}/{path}" for path in sizes)
+    hashed = with_progress(sha256_files, places, sizes.values(), progress, "checking existing files")
+    return zip(sizes, hashed, strict=True)
 
 
 def has(found: Mapping[str, Found], file: Listed) -> bool:

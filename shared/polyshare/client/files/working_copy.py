@@ -84,17 +84,8 @@ def overwritten_by_save(
     Raises Conflict if there are any, unless `force`.
     """
     before, problems = read(folder), dict[str, str]()
-    if os.path.lexists(folder / DOCUMENT):
-        asset = _asset_of(folder)
-        if asset is None or (folder / DOCUMENT).is_symlink():
-            problems[DOCUMENT] = f"{folder / DOCUMENT} is a symbolic link, or not the document of an asset"
-        elif asset != document.id and not is_version(before, document):
-            named = f" ({before.organisation}/{before.name})" if before and before.name else ""
-            problems[DOCUMENT] = f"{folder} contains asset {asset}{named}, whose files would stay among the new ones"
-        elif asset != document.id and not is_registered(asset):
-            problems[DOCUMENT] = (
-                f"{folder} may be the only copy of asset {asset}, which this registry doesn't have or doesn't show you"
-            )
+    if problem := _document_problem(folder, before, document, is_registered):
+        problems[DOCUMENT] = problem
     if _needs_list(document) and os.path.lexists(folder / LIST) and not _has_list(folder, listing):
         is_fetched = _needs_list(before) and not (folder / LIST).is_symlink()
         if not is_fetched:
@@ -105,6 +96,25 @@ def overwritten_by_save(
         if not force:
             raise Occupied(_advice(problem), paths=list(problems))
     return list(problems)
+
+
+def _document_problem(
+    folder: Path, before: AssetDocument | None, document: AssetDocument, is_registered: Callable[[str], bool]
+) -> str | None:
+    """The reason why `document` must not replace the folder's document, if there is one."""
+    if not os.path.lexists(folder / DOCUMENT):
+        return None
+    asset = _asset_of(folder)
+    if asset is None or (folder / DOCUMENT).is_symlink():
+        return f"{folder / DOCUMENT} is a symbolic link, or not the document of an asset"
+    if asset == document.id:
+        return None
+    if not is_version(before, document):
+        named = f" ({before.organisation}/{before.name})" if before and before.name else ""
+        return f"{folder} contains asset {asset}{named}, whose files would stay among the new ones"
+    if not is_registered(asset):
+        return f"{folder} may be the only copy of asset {asset}, which this registry doesn't have or doesn't show you"
+    return None
 
 
 def begin(partial: Path, document: AssetDocument, wanted: Iterable[Listed]) -> None:

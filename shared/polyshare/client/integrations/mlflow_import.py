@@ -80,11 +80,9 @@ class _Import:
     def run(self, only: int | None) -> Iterator[Registered]:
         """Import one version or all. Earlier versions come with it, unless the name was chosen."""
         is_alone = self.is_chosen and only is not None
-        wanted = [one for one in sorted(self.versions) if only in (None, one) or (not is_alone and one < (only or 0))]
+        wanted = self._wanted(only, is_alone)
         last = self._last_number()
-        for one in self.existing:
-            if self._is_placeholder(one) and not one.revoked:  # after an interruption
-                self._revoke_placeholder(one.id)
+        self._revoke_leftover_placeholders()
         numbers = {number: one.version or 0 for number, one in self.known.items()}
         for number in (one for one in wanted if one not in self.known):
             if number <= last and not self.is_chosen:
@@ -98,13 +96,33 @@ class _Import:
                 yield registered
             else:
                 self.note(f"also registered {self.name}@{number}, so that version {only} keeps its number")
+        self._note_new_numbers(numbers, wanted)
+        if numbers:
+            self._copy_aliases(numbers)
+
+    def _wanted(self, only: int | None, is_alone: bool) -> list[int]:
+        """MLflow's numbers of the versions to import."""
+        if only is None:
+            return sorted(self.versions)
+        if is_alone:
+            return [only]
+        return [number for number in sorted(self.versions) if number <= only]
+
+    def _revoke_leftover_placeholders(self) -> None:
+        """An interrupted import can leave a placeholder that it has not revoked yet."""
+        for one in self.existing:
+            if self._is_placeholder(one) and not one.revoked:
+                self._revoke_placeholder(one.id)
+
+    def _note_new_numbers(self, numbers: dict[int, int], wanted: list[int]) -> None:
         for number, here in sorted(numbers.items()):
             if here != number and number in wanted:
                 self.note(f"version {number} of {self.model!r} is {self.name}@{here}")
-        if numbers:
-            with mlflow_errors(SCHEME + self.model):
-                aliases = MlflowClient().get_registered_model(self.model).aliases
-            copy_aliases(self.client, self.name, aliases, self.versions, numbers, self.note)
+
+    def _copy_aliases(self, numbers: dict[int, int]) -> None:
+        with mlflow_errors(SCHEME + self.model):
+            aliases = MlflowClient().get_registered_model(self.model).aliases
+        copy_aliases(self.client, self.name, aliases, self.versions, numbers, self.note)
 
     def _default_name(self, owner: str) -> str:
         """Raises Conflict if the name belongs to another asset."""

@@ -47,18 +47,11 @@ class Resolver:
             raise Unresolvable(f"{without_passwords(line)} needs a build. {_BUILD_IT}")
         has = self.environment.packages
         wanted = self._file("wanted", self.lines)
-        inputs = [wanted, "-c", self._file("large", (f"{name}=={has[name]}" for name in _LARGE if name in has))]
-        try:
-            pins = own = self._compile(inputs)
-        except Unresolvable:
-            inputs = [wanted]
-            pins = own = self._compile(inputs)
+        inputs, own = self._compile_wanted(wanted)
+        pins = own
         if replaced := [name for name in own if name in has and not self._is_provided(name, own[name])]:
-            bounds = [own[name].line for name in own if name not in has]
-            if any(pin.line.startswith("numpy==1.") for pin in own.values()):
-                bounds.append("pyarrow<22")  # the newest ones need numpy 2, and don't declare it
-            try:  # an older numpy needs an older pandas too
-                pins = self._compile([*inputs, self._file("environment", has), "-c", self._file("bounds", bounds)])
+            try:
+                pins = self._compile_with_environment(inputs, own)
             except Unresolvable:
                 note(f"warning: other packages of the environment may not work with this {', '.join(replaced)}")
         provided = [name for name, pin in pins.items() if self._is_provided(name, pin)]
@@ -66,6 +59,23 @@ class Resolver:
             files = "-r", wanted, "-r", self._file("missing", missing), "--excludes", self._file("provided", provided)
             self._uv("install", *files, "--no-deps", "--target", str(target))  # `wanted` has indexes and hashes
         return {name: has[name] for name in provided if name in own}
+
+    def _compile_wanted(self, wanted: str) -> tuple[list[str], dict[str, _Pin]]:
+        """Resolve the requirements, if possible with the environment's large packages. Also returns uv's inputs."""
+        has = self.environment.packages
+        inputs = [wanted, "-c", self._file("large", (f"{name}=={has[name]}" for name in _LARGE if name in has))]
+        try:
+            return inputs, self._compile(inputs)
+        except Unresolvable:
+            return [wanted], self._compile([wanted])
+
+    def _compile_with_environment(self, inputs: Sequence[str], own: dict[str, _Pin]) -> dict[str, _Pin]:
+        """Resolve the environment's packages too: an older numpy needs an older pandas."""
+        has = self.environment.packages
+        bounds = [pin.line for name, pin in own.items() if name not in has]
+        if any(pin.line.startswith("numpy==1.") for pin in own.values()):
+            bounds.append("pyarrow<22")  # the newest ones need numpy 2, and don't declare it
+        return self._compile([*inputs, self._file("environment", has), "-c", self._file("bounds", bounds)])
 
     def _is_provided(self, name: str, pin: _Pin) -> bool:
         public, plus, build = pin.line.partition("+")  # PyTorch's index has 2.13.0+cpu

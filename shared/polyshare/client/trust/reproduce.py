@@ -62,7 +62,13 @@ def reproduce(client: Client, ref: str | AssetDocument, cache: Path, say: Callab
     differs = {
         name: f"{value}, not {here.get(name)}" for name, value in build["class"].items() if value != here.get(name)
     }
-    outcome: Repeated = MATCH if all(files.values()) else DIFFERENT if differs else MISMATCH
+    outcome: Repeated
+    if all(files.values()):
+        outcome = MATCH
+    elif differs:
+        outcome = DIFFERENT
+    else:
+        outcome = MISMATCH
     return Repetition(outcome, files, here, differs, _first_checkpoint(path for path in files if not files[path]))
 
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
+from polyshare.api import AliasMove
 from polyshare.client import Client
 from polyshare.client.integrations.mlflow.model import STAGES, stage_aliases
 from polyshare.domain.foreign_aliases import is_alias, to_alias
@@ -30,20 +31,32 @@ def copy_aliases(
         target, move = numbers.get(number), last.get(alias)
         if target is None or (move and not move.removed and move.version == target):
             continue
-        was_moved_away = any((one.alias, one.version) == (alias, target) for one in moves)
-        if move and (was_moved_away or not (move.removed or move.version in numbers.values())):
+        if move and _was_changed_here(move, moves, target, numbers.values()):
             state = "stays removed" if move.removed else f"stays at version {move.version}"
             note(f"{name}@{alias} {state}; to follow MLflow: polyshare alias set {name}@{target} {alias}")
             continue
-        try:
-            client.set_alias(f"{name}@{target}", alias)
-        except Conflict as error:
-            note(f"the alias {alias} was not set: {error.message}")
-        else:
-            note(f"{name}@{alias} is version {target}" + (f", no longer {move.version}" if move else ""))
+        note(_set_alias(client, name, alias, target, move))
     for alias, move in last.items():
         if alias not in wanted and not move.removed and move.version in numbers.values():
             note(f"{name}@{alias} is not in MLflow; to remove it: polyshare alias remove {name}@{alias}")
+
+
+def _was_changed_here(last: AliasMove, moves: Sequence[AliasMove], target: int, imported: Collection[int]) -> bool:
+    """Whether a user took the alias away from the target, or pointed it at a version that was not imported."""
+    if any((one.alias, one.version) == (last.alias, target) for one in moves):
+        return True
+    return not last.removed and last.version not in imported
+
+
+def _set_alias(client: Client, name: str, alias: str, target: int, last: AliasMove | None) -> str:
+    """Point an alias at a version. Returns a note about the result."""
+    try:
+        client.set_alias(f"{name}@{target}", alias)
+    except Conflict as error:
+        return f"the alias {alias} was not set: {error.message}"
+    if last is None:
+        return f"{name}@{alias} is version {target}"
+    return f"{name}@{alias} is version {target}, no longer {last.version}"
 
 
 def _wanted(

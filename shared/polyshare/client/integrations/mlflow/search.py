@@ -9,6 +9,7 @@ from mlflow.entities.model_registry import ModelVersion, ModelVersionTag, Regist
 from mlflow.store.entities.paged_list import PagedList
 from mlflow.utils.search_utils import SearchModelUtils, SearchModelVersionUtils, SearchUtils
 
+from polyshare.api import Listed
 from polyshare.client import Client
 from polyshare.client.integrations.mlflow import names
 from polyshare.client.integrations.mlflow.model import Model, milliseconds
@@ -61,21 +62,28 @@ def _candidates(client: Client, clauses: _Clauses) -> Iterator[tuple[str, Model]
     """The models whose names match and that have a version that is not revoked, each with its name for the filter."""
     of_name = [one for one in clauses if (one["type"], one["key"]) == ("attribute", "name")]
     values = [value for one in of_name for value in ([one["value"]] if isinstance(one["value"], str) else one["value"])]
-    if exact := next((one["value"] for one in of_name if one["comparator"] == "="), None):
-        located = "." in exact or client.profile.organisation
-        found = names.versions(client, names.locate(client, exact)) if located else []
-    else:
-        found = [*names.listed(client, kind="model"), *names.listed(client, kind="imported_model")]
-    by_name: dict[str, list[Any]] = {}
-    for one in sorted(found, key=lambda one: -(one.version or 0)):
-        if one.kind != "dataset":
-            by_name.setdefault(f"{one.organisation}/{one.name}", []).append(one)
-    for stored, versions in by_name.items():
+    exact = next((one["value"] for one in of_name if one["comparator"] == "="), None)
+    for stored, versions in _versions_by_name(client, exact).items():
         model = Model(client, stored, versions)
         name = exact or _spelling(model, values)
         matches = (SearchUtils.get_comparison_func(one["comparator"])(name, one["value"]) for one in of_name)
         if all(matches) and not all(one.revoked for one in versions):
             yield name, model
+
+
+def _versions_by_name(client: Client, exact: str | None) -> dict[str, list[Listed]]:
+    """The versions of all models, or of the one with this name in MLflow; newest first."""
+    if not exact:
+        found = [*names.listed(client, kind="model"), *names.listed(client, kind="imported_model")]
+    elif "." in exact or client.profile.organisation:
+        found = names.versions(client, names.locate(client, exact))
+    else:  # the name has no organisation
+        found = []
+    by_name: dict[str, list[Listed]] = {}
+    for one in sorted(found, key=lambda one: -(one.version or 0)):
+        if one.kind != "dataset":
+            by_name.setdefault(f"{one.organisation}/{one.name}", []).append(one)
+    return by_name
 
 
 def _spelling(model: Model, values: Sequence[str]) -> str:
