@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from os import PathLike
 from pathlib import Path
@@ -78,12 +79,14 @@ def add_model(
             request.metadata = signed("model", owner, name, details.metadata, lambda: root, details.sign)
         return submit(connection, "register_model", "/", request, files, progress)
 
-    try:
-        return register(folder.pack(sources))
-    except Invalid as error:
-        if not error.message.startswith("the source has no file"):
-            raise
-    return register(sources)  # an older registry doesn't accept a program in a pack
+    packed = folder.pack(sources)
+    if packed is sources:
+        return register(sources)
+    # Older registries refuse a program in a pack, and no field of their answer tells this from other refusals.
+    # A request that is invalid for another reason is refused again, with that reason.
+    with suppress(Invalid):
+        return register(packed)
+    return register(sources)
 
 
 def _hash_code(code: Code, requirements: Path | None, progress: Progress) -> list[Source]:

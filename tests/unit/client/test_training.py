@@ -1,0 +1,32 @@
+"""Training code with many files is sent in packs, and unpacked to a registry that refuses them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from polyshare.client import Client
+from polyshare.disk.packs import FEWEST
+from polyshare.errors import Invalid
+
+
+@pytest.mark.parametrize(("files", "unpacked"), [(FEWEST, [False, True]), (1, [True])])
+def test_refused_packs_are_sent_unpacked_whatever_the_wording(
+    files: int, unpacked: list[bool], registry: Any, client: Client, tmp_path: Path
+) -> None:
+    source = tmp_path / "source"
+    source.mkdir()
+    for name in ("train.py", *(f"module{number}.py" for number in range(files))):
+        (source / name).write_text("pass")
+    requests: list[bool] = []
+
+    def refuse(method: str, path: str, body: dict[str, Any], key: str | None) -> tuple[int, dict[str, Any]]:
+        requests.append(any(file["path"] == "train.py" for file in body["source"]))
+        return Invalid.status, {"type": Invalid.slug, "detail": "unknown image" if requests[-1] else "no packs"}
+
+    registry.act = refuse
+    with pytest.raises(Invalid, match="unknown image"):
+        client.add_model(dataset="acme/digits", image="uv:none", source=source)
+    assert requests == unpacked
