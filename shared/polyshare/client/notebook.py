@@ -29,6 +29,7 @@ class Bars:
     """One line for each step, such as `fetching 1.2 of 3.4 GB`."""
 
     def begin(self, what: str, total: int) -> None:
+        # Late, because IPython is optional.
         from IPython.display import display
 
         self._what, self._total, self._done, self._shown = what, total, 0, time.monotonic()

@@ -74,6 +74,7 @@ class Profile:
 
     def trust_root(self) -> TrustRoot | None:
         """The pinned ledger, and who vouches for its blocks, or None. Raises Misconfigured if they are malformed."""
+        # Late, because most commands start faster without the ledger's code.
         from polyshare.ledger.record import pinned_trust_root
 
         return pinned_trust_root(self.ledger)

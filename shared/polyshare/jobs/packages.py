@@ -50,6 +50,7 @@ def not_installed(code: Path, reference: str) -> list[str]:
 
 
 def _is_met(line: str, versions: Mapping[str, str]) -> bool:
+    # Late, because only a training with uninstalled requirements needs this library.
     from packaging.requirements import Requirement
     from packaging.utils import canonicalize_name
 

@@ -14,7 +14,6 @@ from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
 from polyshare.jobs.contract import Layout
 from polyshare.jobs.launcher.arguments import WARNING
-from polyshare.translation import isolated_find
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
@@ -22,6 +21,8 @@ _MAX_BYTES = 1024 * 1024
 
 def metadata(layout: Layout) -> dict[str, Any]:
     """The model's metadata: the numbers in metrics.json, how the data were read, and the framework."""
+    from polyshare.translation import isolated_find  # late: other steps start faster without it
+
     fields = _metrics(layout)
     if report := outputs.read_small(layout.output, "data-report.txt", _MAX_BYTES):
         lines = [printable(line)[:1000] for line in report.decode(errors="replace").splitlines()[:200]]

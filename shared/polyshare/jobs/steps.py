@@ -25,7 +25,6 @@ from polyshare.sandbox import environment, gpus
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
-from polyshare.translation import isolated_find
 
 _ENTRY = ("path", "size", "digest", "parts")
 TRANSLATION_RUNS = 3  # at a time, with one thread each: converter, gate, native run
@@ -265,7 +264,7 @@ class _Attempt:
         return self._completion("trained", entries, metadata, report=report)
 
     def _translate(self) -> dict[str, Any]:
-        from polyshare.translation import pipeline  # late: the steps of a training start faster without it
+        from polyshare.translation import isolated_find, pipeline  # late: other steps start faster without them
 
         chosen = self._document.translate or {}
         pinned = [self._record.environment, self._document.gate or ""]

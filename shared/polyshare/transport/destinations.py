@@ -72,6 +72,7 @@ class Destinations:
 
 def parse_url(text: str) -> httpx.URL:
     """A URL that `Destinations` can check. Raises Invalid, without quoting it: it can contain a secret."""
+    # Late, because functions start faster without httpx.
     import httpx
 
     try:

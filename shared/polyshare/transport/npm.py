@@ -64,6 +64,7 @@ class Package:
 
     def url(self, environ: Mapping[str, str]) -> str:
         """The URL in the registry that npm is configured for (npm_config_registry, ~/.npmrc); else in npm's own."""
+        # Late, because only the first download needs these libraries.
         from packageurl.contrib.purl2url import get_download_url
 
         public: str = get_download_url(f"pkg:npm/{quote(self.name)}@{self.version}")  # type: ignore[no-untyped-call]

@@ -65,6 +65,7 @@ def post(issuer: str, name: str, **form: str) -> Mapping[str, Any]:
 
 
 def _answer(issuer: str, method: str, url: str, form: Mapping[str, str] | None = None) -> Mapping[str, Any]:
+    # Late, because functions start faster without httpx.
     import httpx
 
     try:

@@ -41,6 +41,7 @@ async def send(
     destinations: Destinations, url: str, secret: str, event: Event, now: float, *, seconds: float = ATTEMPT_SECONDS
 ) -> Attempt:
     """Post an event. It follows no redirect, uses no proxy, and doesn't read the answer's body."""
+    # Late, because functions start faster without httpx.
     import httpx
 
     target, (headers, body) = httpx.URL(url), event.structured()

@@ -44,6 +44,7 @@ def training_root(request: Mapping[str, Any]) -> bytes:
 
 def signing_key(signature: str, signed: bytes) -> bytes:
     """The Ed25519 public key (32 bytes) of a signature. Raises Invalid, or Mismatch if it signed something else."""
+    # Late, because only signed assets need this library, which loads slowly.
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 

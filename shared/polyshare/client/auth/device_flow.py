@@ -69,6 +69,7 @@ class Session:
 
     def _renew(self) -> None:
         """A refresh token works once, so processes with the same profile take turns."""
+        # Late, because few commands renew a token.
         from filelock import FileLock
 
         assert self._path is not None

@@ -254,6 +254,7 @@ def _time(document: AssetDocument) -> str:
 
 def _sign(statement: bytes, key: Path) -> tuple[dict[str, Any], str]:
     """A DSSE envelope (github.com/secure-systems-lab/dsse), and the SHA-256 of the public key's PEM form."""
+    # Late, because only a signed export needs this library, which loads slowly.
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import hashes, serialization
     from cryptography.hazmat.primitives.asymmetric import ec

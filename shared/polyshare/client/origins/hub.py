@@ -31,6 +31,7 @@ def is_repository(source: object) -> bool:
 
 def pinned(url: str) -> tuple[str, dict[str, Any]]:
     """The URL at its current commit, and that commit and the licence as metadata. Call it inside `refusals`."""
+    # Late, because huggingface_hub is optional.
     from huggingface_hub import HfApi, HfFileSystem
 
     files = HfFileSystem(skip_instance_cache=True)  # a shared one would remember a refusal after a login

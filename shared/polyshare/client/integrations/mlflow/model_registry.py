@@ -107,6 +107,7 @@ class Registry(AbstractStore):  # type: ignore[misc]
         model_id: str | None = None,
     ) -> Any:
         """Import the model with the parameters, metrics and tags of its run."""
+        # Late, because MLflow loads this module while it is imported itself.
         from mlflow import MlflowClient
         from mlflow.artifacts import download_artifacts
 
