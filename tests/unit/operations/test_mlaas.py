@@ -19,10 +19,10 @@ from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from polyshare.web import openapi
 from tests.support.http_world import HttpWorld, Reply, path_of
 from tests.support.paths import ROOT
 from tests.support.world import ALICE, BOB, CAROL, READER
+from tools import openapi
 
 IMAGE = "example.org/trainer@sha256:" + "5e" * 32
 BOUNDARY = "----polyshare"

@@ -10,9 +10,9 @@ from jsonschema import Draft202012Validator
 from openapi_spec_validator import validate
 
 from polyshare.errors import PolyshareError
-from polyshare.web import openapi
 from polyshare.web.problems import PROBLEM
 from tests.support.paths import ROOT
+from tools import openapi
 
 DOCUMENT = openapi.document()
 COMMITTED = ROOT / "docs" / "openapi.json"
@@ -23,7 +23,7 @@ def operations() -> list[tuple[str, str, dict[str, Any]]]:
 
 
 def test_committed_document_is_up_to_date() -> None:
-    message = "docs/openapi.json is stale: .venv/bin/python -m polyshare.web.openapi > docs/openapi.json"
+    message = "docs/openapi.json is stale: .venv/bin/python -m tools.openapi > docs/openapi.json"
     assert json.loads(COMMITTED.read_text()) == DOCUMENT, message
 
 

@@ -1,7 +1,7 @@
-"""`python -m polyshare.web.openapi` prints the OpenAPI document of all HTTP functions.
+"""`python -m tools.openapi` prints the OpenAPI document of all HTTP functions.
 
 It is derived from their routes and polyshare.api. Its examples are the requests in tests/requests/<function>/, which
-the tests also send, so it runs only in a checkout.
+the tests also send.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from polyshare.web.problems import PROBLEM, title_of
 from polyshare.web.route import Content, Route
 
 API = tuple(name for name in FUNCTIONS if name not in ("page", "hf"))  # the functions with our own interface
-REQUESTS = Path(__file__).parents[3] / "tests" / "requests"
+REQUESTS = Path(__file__).parents[1] / "tests" / "requests"
 _SCHEMAS = "#/components/schemas/"
 _REFERENCE = {"type": "string", "minLength": 1, "maxLength": 200}
 _ORGANISATION = {"type": "string", "pattern": api.NAME}
