@@ -33,42 +33,16 @@ API = tuple(name for name in FUNCTIONS if name not in ("page", "hf"))  # the fun
 REQUESTS = Path(__file__).parents[1] / "tests" / "requests"
 _SCHEMAS = "#/components/schemas/"
 _REFERENCE = {"type": "string", "minLength": 1, "maxLength": 200}
-_ORGANISATION = {"type": "string", "pattern": api.NAME}
-_CURSOR = {"type": "string", "minLength": 1}
-_FIELD = " *[A-Za-z0-9_.-][A-Za-z0-9_ .-]{0,99}"
-_PARAMETERS: dict[str, tuple[dict[str, Any], str]] = {
-    "image": ({"type": "string"}, "environment, such as uv:sklearn"),
+_PATH_PARAMETERS: dict[str, tuple[dict[str, Any], str]] = {
     "ref": (_REFERENCE, "UUID, org/name, org/name@version or org/name@alias"),
     "path": ({"type": "string", "minLength": 1}, "path of a file in the asset"),
-    "part": ({"enum": ["main", "source", "report"]}, "the asset's files, its training code, or its job's logs"),
     "id": (_REFERENCE, "UUID of the asset, or of the caller's own upload"),
     "type": ({"enum": ["model", "model_unverified", "dataset"]}, "type of asset, as the original platform calls it"),
     "address": ({"type": "string", "pattern": "^0x[0-9a-fA-F]{40}$"}, "address of the asset's contract"),
-    "res_hash": ({"type": "string", "minLength": 64, "maxLength": 80}, "the hash to compare, as 64 hex digits"),
     "webhook": (_REFERENCE, "id of the webhook"),
     "job": (_REFERENCE, "UUID of the job"),
     "root": ({"type": "string", "pattern": "^[0-9a-f]{64}$"}, "content root of a manifest"),
-    "wait": ({"type": "number", "minimum": 0, "maximum": 30}, "seconds to wait for a change"),
-    "since": ({"type": "integer", "minimum": 0, "maximum": 2**53 - 1}, "the cursor of the last known status"),
-    "pinned": ({"type": "integer", "minimum": 0, "maximum": 2**53 - 1}, "block whose validators the caller trusts"),
-    "logged": (
-        {"type": "integer", "minimum": 0, "maximum": 2**53 - 1},
-        "size of the ledger's log that the caller knows",
-    ),
-    "q": ({"type": "string", "minLength": 1, "maxLength": 100}, "part of the name"),
-    "where": (
-        {"type": "string", "pattern": f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"},
-        "conditions on metadata, metrics and parameters, such as accuracy>0.9; comma-separated",
-    ),
-    "sha256": ({"type": "string", "pattern": "^[0-9a-f]{64}$"}, "SHA-256 of one of the files"),
-    "sort": ({"type": "string", "pattern": f"^{_FIELD}(:asc)?$"}, "a number in the metadata; the largest comes first"),
-    "show": ({"type": "string", "pattern": f"^{_FIELD}$"}, "metadata fields to show; comma-separated"),
-    "kind": ({"enum": ["dataset", "model", "imported_model", "translation"]}, "kind of asset"),
-    "organisation": (_ORGANISATION, "organisation"),
     "name": ({"type": "string", "pattern": api.NAME}, "name without its organisation"),
-    "asset": (_REFERENCE, "UUID, org/name or org/name@version"),
-    "cursor": (_CURSOR, "the cursor of the previous page"),
-    "limit": ({"type": "integer", "minimum": 0, "maximum": 100}, "maximum number of entries on a page"),
 }
 _ABOUT = """\
 Clients address functions by a URL template: `http://127.0.0.1:8080/{function}` for the embedded stack, or one host a
@@ -154,8 +128,11 @@ def _operation(function: Function, route: Route) -> dict[str, Any]:
         "summary": summary.rstrip("."),
         "security": _security(function, route),
     }
-    parameters = [_parameter(n, "path", shown) for n in re.findall(r"{(\w+)", route.path)]
-    parameters += [_parameter(n, "query", shown) for n in route.query]
+    parameters = [*_path_parameters(route), *_query_parameters(route)]
+    for parameter in parameters:
+        value = shown.get(parameter["in"], {}).get(parameter["name"])
+        if value is not None:
+            parameter["example"] = value
     if api.Uploading in route.answers.values():
         parameters.append(
             {
@@ -247,13 +224,19 @@ def _add_event(function: Function, post: dict[str, Any]) -> None:
     post["responses"] = dict(sorted(post["responses"].items()))
 
 
-def _parameter(name: str, place: str, shown: dict[str, Any]) -> dict[str, Any]:
-    schema, description = _PARAMETERS[name]
-    parameter: dict[str, Any] = {"name": name, "in": place, "description": description, "schema": schema}
-    if place == "path":
-        parameter["required"] = True
-    value = shown.get("path" if place == "path" else "query", {}).get(name)
-    return parameter if value is None else {**parameter, "example": value}
+def _path_parameters(route: Route) -> Iterator[dict[str, Any]]:
+    for name in re.findall(r"{(\w+)", route.path):
+        schema, description = _PATH_PARAMETERS[name]
+        yield {"name": name, "in": "path", "description": description, "schema": schema, "required": True}
+
+
+def _query_parameters(route: Route) -> Iterator[dict[str, Any]]:
+    for field in msgspec.structs.fields(route.query):
+        schema = msgspec.json.schema(field.type)
+        description = schema.pop("description")
+        if "enum" in schema:
+            del schema["type"]  # the values imply it
+        yield {"name": field.encode_name, "in": "query", "description": description, "schema": schema}
 
 
 def _security(function: Function, route: Route) -> list[dict[str, Any]]:
@@ -287,7 +270,7 @@ def _failures(function: Function, route: Route) -> set[int]:
         failures |= {403, 409, 413}
     if function.basic:
         failures |= {403, 404, 409, 410, 422}
-    if "{ref}" in route.path or "{id}" in route.path or "asset" in route.query or _names_assets(route.body):
+    if _names_assets(route):
         failures |= {403, 404, 409, 410}
     if "{" in route.path:
         failures |= {404}
@@ -298,8 +281,13 @@ def _failures(function: Function, route: Route) -> set[int]:
     return failures
 
 
-def _names_assets(body: type[Any] | None) -> bool:
-    return body in (api.RegisterModel, api.RegisterImportedModel, api.Translate)
+def _names_assets(route: Route) -> bool:
+    """Whether the path, the query or the body of a request refers to an asset."""
+    if "{ref}" in route.path or "{id}" in route.path:
+        return True
+    if "asset" in route.query.__struct_fields__:
+        return True
+    return route.body in (api.RegisterModel, api.RegisterImportedModel, api.Translate)
 
 
 def _problems() -> Iterator[tuple[str, Any]]:

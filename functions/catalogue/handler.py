@@ -1,53 +1,89 @@
 """catalogue: search for assets, and show their lineage and the bytes that they use."""
 
 import re
-from collections.abc import Mapping
+from typing import Annotated
+
+from msgspec import Meta
 
 from polyshare import api
+from polyshare.domain.assets import Kind
 from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
 from polyshare.operations.reading.lineage import MAX_PAGE, lineage, listing
 from polyshare.operations.storage.usage import usage as usage_of
 from polyshare.web.function import Function
+from polyshare.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query
 from polyshare.web.route import Answer, Call, Route
+
+_FIELD = " *[A-Za-z0-9_.-][A-Za-z0-9_ .-]{0,99}"
+
+
+class SearchQuery(Query, frozen=True):
+    q: Annotated[str, Meta(min_length=1, max_length=100, description="part of the name")] = ""
+    kind: Annotated[
+        str, Meta(description="kind of asset", extra_json_schema={"enum": [kind.label for kind in Kind]})
+    ] = ""
+    organisation: Organisation = ""
+    name: Annotated[str, Meta(description="name without its organisation", extra_json_schema={"pattern": api.NAME})] = (
+        ""
+    )
+    cursor: Cursor = ""
+    limit: Annotated[int, Meta(ge=0, le=MAX_PAGE, description="maximum number of entries on a page")] = 50
+    where: Annotated[
+        str,
+        Meta(
+            description="conditions on metadata, metrics and parameters, such as accuracy>0.9; comma-separated",
+            extra_json_schema={"pattern": f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"},
+        ),
+    ] = ""
+    sort: Annotated[
+        str,
+        Meta(
+            description="a number in the metadata; the largest comes first",
+            extra_json_schema={"pattern": f"^{_FIELD}(:asc)?$"},
+        ),
+    ] = ""
+    show: Annotated[
+        str, Meta(description="metadata fields to show; comma-separated", extra_json_schema={"pattern": f"^{_FIELD}$"})
+    ] = ""
+    sha256: Annotated[
+        str, Meta(description="SHA-256 of one of the files", extra_json_schema={"pattern": "^[0-9a-f]{64}$"})
+    ] = ""
+
+    def shown_fields(self) -> list[str]:
+        """The names in `show`. Raises Invalid if there are too many."""
+        names = [name.strip() for name in self.show.split(",") if name]
+        if len(names) > MAX_CONDITIONS:
+            raise Invalid(f"query parameter show has {len(names)} parts: at most {MAX_CONDITIONS} are supported")
+        return names
 
 
 def find(call: Call) -> Answer:
     """Assets readable by the caller, newest first."""
-    query = call.query
-    if len(query.get("q", "")) > 100:
-        raise Invalid("query parameter q is longer than 100 characters")
+    query: SearchQuery = call.query
     found = listing(
         call.ports,
         call.caller,
-        q=query.get("q", ""),
-        kind=query.get("kind", ""),
-        organisation=query.get("organisation", ""),
-        name=query.get("name", ""),
-        cursor=query.get("cursor", ""),
-        limit=call.integer("limit", 50, maximum=MAX_PAGE),
-        where=[query.get("where", "")],
-        sort=query.get("sort", ""),
-        show=_words(query, "show"),
-        sha256=query.get("sha256", "").lower(),
+        q=query.q,
+        kind=query.kind,
+        organisation=query.organisation,
+        name=query.name,
+        cursor=query.cursor,
+        limit=query.limit,
+        where=[query.where],
+        sort=query.sort,
+        show=query.shown_fields(),
+        sha256=query.sha256.lower(),
     )
     return Answer(200, found)
-
-
-def _words(query: Mapping[str, str], name: str) -> list[str]:
-    """A comma-separated list. Raises Invalid if it is too long."""
-    words = [word.strip() for word in query.get(name, "").split(",") if word]
-    if len(words) > MAX_CONDITIONS:
-        raise Invalid(f"query parameter {name} has {len(words)} parts: at most {MAX_CONDITIONS} are supported")
-    return words
 
 
 def content(call: Call) -> Answer:
     """Readable assets whose files or result files have this content root."""
     if not re.fullmatch("[0-9a-f]{64}", call.path["root"]):
         raise Invalid("a content root has 64 lower-case hexadecimal digits")
-    root, cursor = bytes.fromhex(call.path["root"]), call.query.get("cursor", "")
-    return Answer(200, listing(call.ports, call.caller, content_root=root, cursor=cursor))
+    root = bytes.fromhex(call.path["root"])
+    return Answer(200, listing(call.ports, call.caller, content_root=root, cursor=call.query.cursor))
 
 
 def family(call: Call) -> Answer:
@@ -57,22 +93,15 @@ def family(call: Call) -> Answer:
 
 def usage(call: Call) -> Answer:
     """The stored bytes by organisation and name, for the organisations in which the caller can publish."""
-    return Answer(200, usage_of(call.ports, call.caller, call.query.get("organisation")))
+    return Answer(200, usage_of(call.ports, call.caller, call.query.organisation or None))
 
 
 function = Function(
     "catalogue",
     [
-        Route(
-            "GET",
-            "/",
-            find,
-            {200: api.Listing},
-            auth="anyone",
-            query=("q", "kind", "organisation", "name", "cursor", "limit", "where", "sort", "show", "sha256"),
-        ),
-        Route("GET", "/content/{root}", content, {200: api.Listing}, auth="anyone", query=("cursor",)),
-        Route("GET", "/usage", usage, {200: api.Usage}, query=("organisation",)),
+        Route("GET", "/", find, {200: api.Listing}, auth="anyone", query=SearchQuery),
+        Route("GET", "/content/{root}", content, {200: api.Listing}, auth="anyone", query=CursorQuery),
+        Route("GET", "/usage", usage, {200: api.Usage}, query=OrganisationQuery),
         Route("GET", "/{ref}/lineage", family, {200: api.Lineage}, auth="anyone"),
     ],
 )

@@ -7,7 +7,7 @@ from polyshare.errors import Conflict
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign
-from polyshare.web.downloads import file, proven
+from polyshare.web.downloads import ArchiveQuery, FileQuery, file, proven
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Content, Route
 
@@ -48,9 +48,9 @@ function = Function(
     [
         Route("GET", "/{ref}", get, {200: api.AssetDocument}, auth="anyone"),
         Route("POST", "/{ref}/urls", urls, {200: api.DownloadUrls}, body=api.AskDownloadUrls, auth="anyone"),
-        Route("GET", "/{ref}/files/{path:path}", file, {200: Content, 206: Content}, auth="anyone", query=("part",)),
-        Route("GET", "/{ref}/archive.tar", archive, {200: Content}, auth="anyone", query=("wait",)),
-        Route("GET", "/{ref}/onnx.tar", onnx, {200: Content}, auth="anyone", query=("wait",)),
+        Route("GET", "/{ref}/files/{path:path}", file, {200: Content, 206: Content}, auth="anyone", query=FileQuery),
+        Route("GET", "/{ref}/archive.tar", archive, {200: Content}, auth="anyone", query=ArchiveQuery),
+        Route("GET", "/{ref}/onnx.tar", onnx, {200: Content}, auth="anyone", query=ArchiveQuery),
         Route("GET", "/{ref}/triton/{name}.tar", triton, {200: Content}, auth="anyone"),
     ],
 )

@@ -1,5 +1,9 @@
 """govern: cancelling, sharing, visibility, aliases, revocation, erasure, pruning, attestations, and the audit log."""
 
+from typing import Annotated
+
+from msgspec import Meta
+
 from polyshare import api
 from polyshare.operations.governance import aliases, attestations, recall, tokens
 from polyshare.operations.governance import govern as operations
@@ -7,7 +11,16 @@ from polyshare.operations.governance.impact import impact as impact_of
 from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
 from polyshare.web.function import Function
+from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query
 from polyshare.web.route import Answer, Call, Route
+
+
+class AuditQuery(Query, frozen=True):
+    organisation: Organisation = ""
+    asset: Annotated[
+        str, Meta(min_length=1, description="UUID, org/name or org/name@version", extra_json_schema={"maxLength": 200})
+    ] = ""
+    cursor: Cursor = ""
 
 
 def share(call: Call) -> Answer:
@@ -82,24 +95,24 @@ def create_token(call: Call) -> Answer:
 
 def list_tokens(call: Call) -> Answer:
     """The valid tokens of an organisation: all for its admins, for others their own."""
-    return Answer(200, tokens.listed(call.ports, call.caller, call.query.get("organisation")))
+    return Answer(200, tokens.listed(call.ports, call.caller, call.query.organisation or None))
 
 
 def revoke_token(call: Call) -> Answer:
     """Revoke a token."""
-    organisation = call.query.get("organisation")
+    organisation = call.query.organisation or None
     return Answer(200, tokens.revoke(call.ports, call.caller, call.path["name"], organisation))
 
 
 def audit(call: Call) -> Answer:
     """The audit log of an organisation or an asset, newest first."""
-    query = call.query
+    query: AuditQuery = call.query
     found = operations.audit_log(
         call.ports,
         call.caller,
-        organisation=query.get("organisation"),
-        asset=query.get("asset"),
-        cursor=query.get("cursor"),
+        organisation=query.organisation or None,
+        asset=query.asset or None,
+        cursor=query.cursor or None,
     )
     return Answer(200, found)
 
@@ -107,10 +120,10 @@ def audit(call: Call) -> Answer:
 function = Function(
     "govern",
     [
-        Route("GET", "/audit", audit, {200: api.AuditLog}, query=("organisation", "asset", "cursor")),
-        Route("GET", "/tokens", list_tokens, {200: api.MachineTokens}, query=("organisation",)),
+        Route("GET", "/audit", audit, {200: api.AuditLog}, query=AuditQuery),
+        Route("GET", "/tokens", list_tokens, {200: api.MachineTokens}, query=OrganisationQuery),
         Route("POST", "/tokens", create_token, {201: api.MachineToken}, body=api.CreateToken),
-        Route("POST", "/tokens/{name}/revoke", revoke_token, {200: api.MachineTokens}, query=("organisation",)),
+        Route("POST", "/tokens/{name}/revoke", revoke_token, {200: api.MachineTokens}, query=OrganisationQuery),
         Route("GET", "/{ref}/grants", grants, {200: api.Grants}),
         Route("POST", "/{ref}/share", share, {200: api.Grants}, body=api.Share),
         Route("POST", "/{ref}/unshare", unshare, {200: api.Grants}, body=api.Unshare),

@@ -9,6 +9,7 @@ from polyshare.operations.access import organisation_of
 from polyshare.operations.hub import commits
 from polyshare.web.hub import history
 from polyshare.web.hub.function import HubFunction
+from polyshare.web.hub.queries import CommitsQuery, PartQuery, ReadQuery, SearchQuery, WriteQuery
 from polyshare.web.hub.reading import can_read, can_write, info, paths_info, resolve, tree, whoami
 from polyshare.web.hub.searching import search
 from polyshare.web.hub.uploading import (
@@ -26,18 +27,13 @@ from polyshare.web.hub.uploading import (
 )
 from polyshare.web.route import Answer, Call, Content, Route
 
-_QUERY = (
-    *("search", "author", "filter", "limit", "sort", "direction", "full", "config", "cardData", "blobs", "expand"),
-    *("securityStatus", "recursive", "cursor", "download", "include_prs", "expand[]"),
-)
 
-
-def _get(path: str, handler: Callable[[Call], Answer]) -> Route:
-    return Route("GET", path, handler, {200: Content}, auth="anyone", query=_QUERY)
+def _get(path: str, handler: Callable[[Call], Answer], query: type[ReadQuery] = ReadQuery) -> Route:
+    return Route("GET", path, handler, {200: Content}, auth="anyone", query=query)
 
 
 def _post(path: str, handler: Callable[[Call], Answer], body: Any = None, **more: Any) -> Route:
-    return Route("POST", path, handler, {200: Content}, body=body, query=("create_pr",), **more)
+    return Route("POST", path, handler, {200: Content}, body=body, query=WriteQuery, **more)
 
 
 _REPOSITORY = "/api/{kind}/{org}/{name}"
@@ -47,7 +43,7 @@ function = HubFunction(
     "hf",
     [
         _get("/api/whoami-v2", whoami),
-        _get("/api/{kind}", search),
+        _get("/api/{kind}", search, SearchQuery),
         _get(_REPOSITORY, info),
         _get(_REPOSITORY + "/revision/{revision}", info),
         _get(_REPOSITORY + "/tree/{revision}", tree),
@@ -55,7 +51,7 @@ function = HubFunction(
         _post(_REPOSITORY + "/paths-info/{revision}", paths_info, dict, auth="anyone"),
         _get(_REPOSITORY + "/auth-check", can_read),
         Route("GET", _REPOSITORY + "/auth-check/write", can_write, {200: Content}),
-        _get(_REPOSITORY + "/commits/{revision}", history.commits),
+        _get(_REPOSITORY + "/commits/{revision}", history.commits, CommitsQuery),
         _get(_REPOSITORY + "/refs", history.refs),
         _post(_REPOSITORY + "/tag/{revision}", history.create_tag, history.Tag),
         Route("DELETE", _REPOSITORY + "/tag/{revision}", history.delete_tag, {200: Content}),
@@ -66,7 +62,7 @@ function = HubFunction(
         _post(_REPOSITORY + "/preupload/{revision}", preupload, commits.Preupload),
         _get(_REPOSITORY + "/xet-write-token/{revision}", no_xet),
         *(_post(kind + _LFS + "/batch", start_uploads, commits.Batch) for kind in ("", "/{kind}")),
-        Route("PUT", PARTS, put_part, {200: Content}, auth="anyone", query=("ticket",), file="*", admit=admit_part),
+        Route("PUT", PARTS, put_part, {200: Content}, auth="anyone", query=PartQuery, file="*", admit=admit_part),
         *(_post(kind + _LFS + "/sent", sent, dict, auth="anyone") for kind in ("", "/{kind}")),
         *(_post(kind + _LFS + "/verify", verify, commits.Object) for kind in ("", "/{kind}")),
         _post(

@@ -4,8 +4,10 @@ Clients can send the token as an HTTP Basic password. docs/mlaas.md lists the di
 """
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Annotated, Any
 from urllib.parse import quote
+
+from msgspec import Meta
 
 from polyshare.api import mlaas as bodies
 from polyshare.domain.assets import Kind
@@ -14,7 +16,22 @@ from polyshare.operations import mlaas as operations
 from polyshare.operations.reading.content import archive, open_content, read
 from polyshare.web.form import form_parts
 from polyshare.web.function import Function
+from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call, Content, Route
+
+
+class VerifyQuery(Query, frozen=True):
+    res_hash: Annotated[
+        str,
+        Meta(description="the hash to compare, as 64 hex digits", extra_json_schema={"minLength": 64, "maxLength": 80}),
+    ] = ""
+    type: Annotated[
+        str,
+        Meta(
+            description="type of asset, as the original platform calls it",
+            extra_json_schema={"enum": ["model", "model_unverified", "dataset"]},
+        ),
+    ] = ""
 
 
 def dataset(call: Call) -> Answer:
@@ -89,10 +106,12 @@ def read_contract(call: Call) -> Answer:
 
 def verify_contract(call: Call) -> Answer:
     """Whether the contract at an address commits to content with this hash, checked on a ledger node."""
-    address, query = call.path["address"], call.query
-    if "res_hash" not in query:
+    query: VerifyQuery = call.query
+    if not query.res_hash:
         raise Invalid("set the hash to compare with ?res_hash=")
-    return Answer(200, operations.verify(call.ports, call.caller, address, query["res_hash"], query.get("type")))
+    return Answer(
+        200, operations.verify(call.ports, call.caller, call.path["address"], query.res_hash, query.type or None)
+    )
 
 
 def _content(call: Call, *kinds: Kind) -> Answer:
@@ -127,7 +146,7 @@ function = Function(
             verify_contract,
             {200: bodies.ContractVerified},
             auth="anyone",
-            query=("res_hash", "type"),
+            query=VerifyQuery,
         ),
     ],
     basic=True,

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.web import pages
+from polyshare.web.downloads import ArchiveQuery, FileQuery
 from polyshare.web.function import Function
 from polyshare.web.pages import Page, Redirect
 from polyshare.web.pages.handlers import assets, catalogue, datasets, files, fixed, settings, training
 from polyshare.web.pages.handlers.sign_in import (
+    LinkQuery,
+    SignedInQuery,
     begin_session,
     invitation,
     issuer,
@@ -26,21 +29,21 @@ _REGISTERED: dict[int, type] = {201: api.Registered, 202: api.Uploading}
 function = Function(
     "page",
     [
-        Route("GET", "/", catalogue.home, _PAGE, auth="anyone", query=catalogue.QUERY),
-        Route("GET", "/compare", catalogue.compare, _PAGE, auth="anyone", query=("refs",)),
+        Route("GET", "/", catalogue.home, _PAGE, auth="anyone", query=catalogue.HomeQuery),
+        Route("GET", "/compare", catalogue.compare, _PAGE, auth="anyone", query=catalogue.CompareQuery),
         Route("POST", "/compare", catalogue.choose, {303: Redirect}, body=dict[str, str | list[str]], auth="anyone"),
-        Route("GET", "/assets/{ref}", assets.asset, _PAGE, auth="anyone", query=assets.QUERY),
+        Route("GET", "/assets/{ref}", assets.asset, _PAGE, auth="anyone", query=assets.AssetQuery),
         Route("GET", "/assets/{ref}/progress", assets.progress, _PAGE, auth="anyone"),
-        Route("GET", "/assets/{ref}/file", files.file, {200: pages.File}, auth="anyone", query=("path",)),
-        Route("GET", "/assets/{ref}/files/{path:path}", files.download, _BYTES, auth="anyone", query=("part",)),
-        Route("GET", "/assets/{ref}/archive.tar", files.archive, _BYTES, auth="anyone", query=("wait",)),
+        Route("GET", "/assets/{ref}/file", files.file, {200: pages.File}, auth="anyone", query=files.MediaQuery),
+        Route("GET", "/assets/{ref}/files/{path:path}", files.download, _BYTES, auth="anyone", query=FileQuery),
+        Route("GET", "/assets/{ref}/archive.tar", files.archive, _BYTES, auth="anyone", query=ArchiveQuery),
         Route("GET", "/assets/{ref}/try", files.try_model, _PAGE, auth="anyone"),
         Route("GET", "/assets/{ref}/onnx", files.onnx, {200: pages.File}, auth="anyone"),
         Route("GET", "/assets/{ref}/impact", settings.impact, _PAGE),
         Route("POST", "/assets/{ref}/{action}", settings.act, {303: Redirect}, body=dict[str, str]),
         Route("GET", "/verify", fixed.verify, {200: pages.File}, auth="anyone"),
         Route("GET", "/reference", fixed.http_reference, _PAGE, auth="anyone"),
-        Route("GET", "/train", training.train, _PAGE, query=("dataset", "like")),
+        Route("GET", "/train", training.train, _PAGE, query=training.TrainQuery),
         Route("POST", "/train", training.start_training, {303: Redirect}, body=dict[str, str]),
         Route("GET", "/add", datasets.add, _PAGE),
         Route("POST", "/left-out", datasets.left_out, {200: api.Paths}, body=api.Paths),
@@ -51,17 +54,10 @@ function = Function(
         Route("POST", "/sign-in", offer_link, {200: api.SignInCode}, body=api.AskSignInCode),
         Route("GET", "/invitation", invitation, {200: api.Invitation}, auth="anyone"),
         Route("POST", "/join", join, {200: api.Joined}, body=api.SignInCode, auth="anyone"),
-        Route("GET", "/sign-in", use_link, _PAGE, auth="anyone", query=("code",)),
+        Route("GET", "/sign-in", use_link, _PAGE, auth="anyone", query=LinkQuery),
         Route("POST", "/session", begin_session, {303: Redirect}, auth="anyone", body=dict[str, str]),
         Route("GET", "/issuer", issuer, {303: Redirect}, auth="anyone"),
-        Route(
-            "GET",
-            "/signed-in",
-            signed_in,
-            {303: Redirect},
-            auth="anyone",
-            query=("code", "state", "iss", "session_state", "error", "error_description"),
-        ),
+        Route("GET", "/signed-in", signed_in, {303: Redirect}, auth="anyone", query=SignedInQuery),
         Route("POST", "/sign-out", sign_out, {303: Redirect}, auth="anyone"),
     ],
     html=True,

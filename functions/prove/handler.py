@@ -1,13 +1,23 @@
 """prove: proofs of the ledger's state for verifiers, and what they have to trust."""
 
-from typing import Any
+from typing import Annotated, Any
+
+from msgspec import Meta
 
 from polyshare import api
 from polyshare.ledger import artifacts
 from polyshare.operations.reading.prove import contract, proof, trust
 from polyshare.operations.reading.prove import records as all_records
 from polyshare.web.function import Function
+from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query
 from polyshare.web.route import Answer, Call, Route
+
+
+class ProofQuery(Query, frozen=True):
+    pinned: Annotated[int, Meta(ge=0, le=LARGEST_INTEGER, description="block whose validators the caller trusts")] = 0
+    logged: Annotated[
+        int, Meta(ge=0, le=LARGEST_INTEGER, description="size of the ledger's log that the caller knows")
+    ] = 0
 
 
 def trust_root(call: Call) -> Answer:
@@ -20,13 +30,13 @@ def state(call: Call) -> Answer:
 
     `pinned` is the block at which the caller pinned the validators, `logged` the size of the log that it saw last.
     """
-    pinned, logged = (call.integer(name, 0, maximum=2**53 - 1) for name in ("pinned", "logged"))
-    return Answer(200, proof(call.ports, call.path["address"], pinned, logged))
+    query: ProofQuery = call.query
+    return Answer(200, proof(call.ports, call.path["address"], query.pinned, query.logged))
 
 
 def records(call: Call) -> Answer:
     """The contracts of all assets on the ledger, with their numbers, for an audit. No names."""
-    return Answer(200, all_records(call.ports, call.query.get("cursor", "")))
+    return Answer(200, all_records(call.ports, call.query.cursor))
 
 
 def get(call: Call) -> Answer:
@@ -49,10 +59,10 @@ function = Function(
     "prove",
     [
         Route("GET", "/trust-root", trust_root, {200: api.TrustRootDocument}, auth="anyone"),
-        Route("GET", "/proof/{address}", state, {200: api.LedgerProof}, auth="anyone", query=("pinned", "logged")),
+        Route("GET", "/proof/{address}", state, {200: api.LedgerProof}, auth="anyone", query=ProofQuery),
         Route("GET", "/abi", abi, {200: object}, auth="anyone"),
         Route("POST", "/ledger", ledger, {200: object}, body=Any),
-        Route("GET", "/records", records, {200: api.Records}, query=("cursor",)),
+        Route("GET", "/records", records, {200: api.Records}, query=CursorQuery),
         Route("GET", "/{ref}", get, {200: api.ContractState}, auth="anyone"),
     ],
 )

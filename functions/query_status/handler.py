@@ -1,25 +1,35 @@
 """query_status: the status of an asset; ?wait=seconds&since=cursor waits for a change. And the queue of jobs."""
 
 import asyncio
+from typing import Annotated
+
+from msgspec import Meta
 
 from polyshare import api
 from polyshare.operations.reading.status import queue, status
 from polyshare.web.function import Function
+from polyshare.web.query import LARGEST_INTEGER, Query, Wait
 from polyshare.web.route import Answer, Call, Route
 from polyshare.web.threads import in_thread
 
-LONGEST_WAIT = 30.0  # seconds
 _POLL_SECONDS = 0.2
+_NO_CURSOR = -1
+
+
+class StatusQuery(Query, frozen=True):
+    wait: Wait = 0
+    since: Annotated[int, Meta(ge=0, le=LARGEST_INTEGER, description="the cursor of the last known status")] = (
+        _NO_CURSOR
+    )
 
 
 async def get(call: Call) -> Answer:
     """The current status; with `wait`, the next status after the cursor `since`."""
-    wait = call.number("wait", 0, maximum=LONGEST_WAIT)
-    since = call.integer("since", -1, maximum=2**53 - 1)
-    end = asyncio.get_running_loop().time() + wait
+    query: StatusQuery = call.query
+    end = asyncio.get_running_loop().time() + query.wait
     while True:
         found = await in_thread(lambda: status(call.ports, call.caller, call.path["ref"]))
-        changed = found.finished or found.cursor > since >= 0
+        changed = found.finished or (query.since != _NO_CURSOR and found.cursor > query.since)
         if changed or call.ports.ending() or asyncio.get_running_loop().time() + _POLL_SECONDS > end:
             return Answer(200, found)
         await asyncio.sleep(_POLL_SECONDS)
@@ -34,7 +44,7 @@ function = Function(
     "query_status",
     [
         Route("GET", "/", all_jobs, {200: api.Queue}),
-        Route("GET", "/{ref}", get, {200: api.Status}, auth="anyone", query=("wait", "since")),
+        Route("GET", "/{ref}", get, {200: api.Status}, auth="anyone", query=StatusQuery),
     ],
 )
 query_status = function.serve

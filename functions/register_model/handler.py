@@ -1,5 +1,9 @@
 """register_model: registers models to train, and imports models trained elsewhere."""
 
+from typing import Annotated
+
+from msgspec import Meta
+
 from polyshare import api
 from polyshare.domain.assets import Kind
 from polyshare.operations.registration.environments import describe
@@ -7,8 +11,13 @@ from polyshare.operations.registration.files import register_imported
 from polyshare.operations.registration.models import register_model as register
 from polyshare.web.form_registration import register_request
 from polyshare.web.function import Function
+from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call, Route
 from polyshare.web.uploads import confirm_upload, upload_urls
+
+
+class EnvironmentQuery(Query, frozen=True):
+    image: Annotated[str, Meta(description="environment, such as uv:sklearn")] = ""
 
 
 def post(call: Call) -> Answer:
@@ -23,7 +32,7 @@ def imported(call: Call) -> Answer:
 
 def environment(call: Call) -> Answer:
     """The Python version, platform and packages of a uv: environment, to resolve requirements for it."""
-    return Answer(200, describe(call.query.get("image", "")))
+    return Answer(200, describe(call.query.image))
 
 
 _REGISTRATION = {201: api.Registered, 202: api.Uploading}
@@ -33,7 +42,7 @@ function = Function(
     [
         Route("POST", "/", post, _REGISTRATION, body=api.RegisterModel, file="source"),
         Route("POST", "/imported", imported, _REGISTRATION, body=api.RegisterImportedModel, file="file"),
-        Route("GET", "/environment", environment, {200: api.Environment}, query=("image",)),
+        Route("GET", "/environment", environment, {200: api.Environment}, query=EnvironmentQuery),
         Route("POST", "/{id}/urls", upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),
         Route("POST", "/{id}/confirm", confirm_upload, _REGISTRATION),
     ],

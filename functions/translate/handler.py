@@ -7,6 +7,7 @@ from polyshare.operations.governance import conformance
 from polyshare.operations.registration.translations import translate as register_translation
 from polyshare.operations.registration.translations import translate_trained
 from polyshare.web.function import Function
+from polyshare.web.query import CursorQuery
 from polyshare.web.route import Answer, Call, Route
 
 
@@ -24,7 +25,7 @@ def conform(call: Call) -> Answer:
 
 def conformances(call: Call) -> Answer:
     """The conformance statements of a translation, or of a model's translations; newest first."""
-    return Answer(200, conformance.listing(call.ports, call.caller, call.path["ref"], call.query.get("cursor", "")))
+    return Answer(200, conformance.listing(call.ports, call.caller, call.path["ref"], call.query.cursor))
 
 
 def trained(ports: Ports, event: Event) -> None:
@@ -38,7 +39,7 @@ function = Function(
     [
         Route("POST", "/", post, {200: api.Registered, 201: api.Registered}, body=api.Translate),
         Route("POST", "/{ref}/conformance", conform, {200: api.Conformance, 201: api.Conformance}, body=api.Conform),
-        Route("GET", "/{ref}/conformance", conformances, {200: api.Conformances}, auth="anyone", query=("cursor",)),
+        Route("GET", "/{ref}/conformance", conformances, {200: api.Conformances}, auth="anyone", query=CursorQuery),
     ],
     on_event=trained,
 )

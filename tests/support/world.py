@@ -30,6 +30,7 @@ from polyshare.settings import Settings
 from polyshare.store.inbox import StoreInbox
 from polyshare.web.auth import Authenticator
 from polyshare.web.function import Function
+from polyshare.web.query import read_query
 from polyshare.web.route import Call
 from tests.fakes.ledger import FakeLedger
 from tests.fakes.runner import FakeRunner, entry_of
@@ -96,8 +97,8 @@ def serve(
     if route.auth == "user" and not caller.subject:
         raise Unauthenticated("this needs a token")
     parsed = None if route.body is None else api.decode(msgspec.json.encode(body), route.body)
-    pairs = dict(pair.split("=", 1) for pair in query.split("&") if pair)
-    answer = route.handler(Call(permitted(ports, name), caller, names, pairs, parsed, token, key))
+    parameters = read_query(route.query, (pair.split("=", 1) for pair in query.split("&") if pair))
+    answer = route.handler(Call(permitted(ports, name), caller, names, parameters, parsed, token, key))
     if method == "POST":
         ports.wake()
     return answer.body  # type: ignore[union-attr]

@@ -6,22 +6,40 @@ import asyncio
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping
+from typing import Annotated
 from urllib.parse import quote
+
+from msgspec import Meta
 
 from polyshare.api import AssetDocument
 from polyshare.errors import Unavailable
 from polyshare.operations.reading.archive import proven_archive
 from polyshare.operations.reading.content import open_file, read
+from polyshare.web.query import Query, Wait
 from polyshare.web.route import Answer, Call, Content
 from polyshare.web.threads import in_thread
 
 _BYTES = "application/octet-stream"
-_WAIT_SECONDS, _POLL_SECONDS = 10.0, 0.5
+_POLL_SECONDS = 0.5
+
+
+class FileQuery(Query, frozen=True):
+    part: Annotated[
+        str,
+        Meta(
+            description="the asset's files, its training code, or its job's logs",
+            extra_json_schema={"enum": ["main", "source", "report"]},
+        ),
+    ] = "main"
+
+
+class ArchiveQuery(Query, frozen=True):
+    wait: Wait = 10.0
 
 
 def file(call: Call) -> Answer:
     """One file, or a range of it. The ETag is its SHA-256."""
-    path, part = call.path["path"], call.query.get("part", "main")
+    path, part = call.path["path"], call.query.part
     key, found = open_file(call.ports, call.caller, call.path["ref"], path, part)
     headers = {**attachment(path.rpartition("/")[2]), "etag": f'"{found.sha256}"'}
     return ranged(call, found.size, lambda start, size: read(call.ports, key, size, found.offset + start), headers)
@@ -33,7 +51,7 @@ def archive_name(found: AssetDocument) -> str:
 
 async def proven(call: Call, ref: Callable[[], str], name_of: Callable[[AssetDocument], str] = archive_name) -> Answer:
     """An asset's archive. Waits a little, because a script downloads an asset before the ledger has it."""
-    end = time.monotonic() + call.number("wait", _WAIT_SECONDS, maximum=30)
+    end = time.monotonic() + call.query.wait
     while True:
         try:
             found, size, pieces = await in_thread(lambda: proven_archive(call.ports, call.caller, ref()))

@@ -39,6 +39,7 @@ from polyshare.web.auth import bearer_of_basic
 from polyshare.web.form import is_form
 from polyshare.web.notifiers import check_notifier, consent
 from polyshare.web.problems import problem, retry_headers
+from polyshare.web.query import read_query
 from polyshare.web.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
 from polyshare.web.readiness import Readiness
 from polyshare.web.request import (
@@ -50,7 +51,6 @@ from polyshare.web.request import (
     check_site,
     idempotency_key,
     read_body,
-    read_query,
     restore_address,
     route_path,
     session_of,
@@ -196,7 +196,7 @@ class Function:
             ports=ports,
             caller=caller,
             path=parameters,
-            query=read_query(request, route, form=self.html),
+            query=read_query(route.query, request.query_params.multi_items(), allow_empty=self.html),
             body=None,
             token=token,
             idempotency_key=idempotency_key(headers),

@@ -22,7 +22,6 @@ from polyshare.errors import (
 from polyshare.operations.governance import tokens
 from polyshare.operations.pages import sessions
 from polyshare.web.auth import is_secret
-from polyshare.web.route import Route
 from polyshare.web.threads import in_thread
 
 LARGEST_BODY = 32 * 1024 * 1024  # bytes: enough for a manifest of 100,000 files
@@ -119,26 +118,6 @@ def forwarded_prefix(headers: Mapping[str, str]) -> str:
     if prefix and not re.fullmatch(_PREFIX, prefix):
         raise Invalid("X-Forwarded-Prefix must be a path, such as /tools/models")
     return prefix
-
-
-def read_query(request: Request, route: Route, *, form: bool) -> dict[str, str]:
-    """The query parameters. Raises Invalid for unknown and repeated ones, so that no typo goes unnoticed.
-
-    Also for empty ones, unless a browser sends them with a form.
-    """
-    query: dict[str, str] = {}
-    for name, value in request.query_params.multi_items():
-        if name not in route.query:
-            known = ", ".join(route.query) or "none"
-            raise Invalid(f"unknown query parameter {name[:100]!r}; supported: {known}")
-        if name in query:
-            raise Invalid(f"query parameter {name} is repeated")
-        if not value and not form:
-            raise Invalid(f"query parameter {name} is empty: leave it out or set a value")
-        if "\0" in value:
-            raise Invalid(f"query parameter {name} contains a NUL character")
-        query[name] = value
-    return query
 
 
 def idempotency_key(headers: Mapping[str, str]) -> str | None:

@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
-from polyshare.errors import (
-    Invalid,
-)
-
-_NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]+)?([eE][-+]?[0-9]+)?")
+from polyshare.web.query import Query
 
 Auth = Literal["user", "anyone", "job", "platform"]  # platform: see notifiers.check_notifier
 
@@ -25,7 +20,7 @@ class Call:
     ports: Ports
     caller: Caller
     path: Mapping[str, str]
-    query: Mapping[str, str]
+    query: Any  # a value of the route's type `query`
     body: Any
     token: str  # a job's token, or ""
     idempotency_key: str | None
@@ -38,24 +33,6 @@ class Call:
         """The bytes of the body, or 0 if the request does not state them."""
         stated = self.headers.get("content-length", "")
         return int(stated) if stated.isdecimal() else 0
-
-    def number(self, name: str, default: float, *, maximum: float) -> float:
-        """A number from 0 to `maximum` in the query string. Raises Invalid."""
-        text = self.query.get(name)
-        if text is None:
-            return default
-        if not _NUMBER.fullmatch(text):
-            raise Invalid(f"query parameter {name} is not a decimal number, such as 10 or 0.5")
-        value = float(text)
-        if not 0 <= value <= maximum:
-            raise Invalid(f"query parameter {name} is not between 0 and {maximum:g}")
-        return value
-
-    def integer(self, name: str, default: int, *, maximum: int) -> int:
-        """An integer from 0 to `maximum` in the query string. Raises Invalid."""
-        if any(mark in self.query.get(name, "") for mark in ".eE"):
-            raise Invalid(f"query parameter {name} is not an integer")
-        return int(self.number(name, default, maximum=maximum))
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +66,6 @@ class Route:
     answers: Mapping[int, type[Any] | None]
     body: Any = None  # a type
     auth: Auth = "user"
-    query: Sequence[str] = ()
+    query: type[Query] = Query
     file: str = ""  # name of the file field of a multipart/form-data body, which may replace `body`; * for any body
     admit: Callable[[Call], object] | None = None  # access check before the body is read

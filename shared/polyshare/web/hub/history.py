@@ -21,10 +21,12 @@ class Tag(Struct):
 def commits(call: Call) -> Answer:
     """A page of the versions up to a revision, newest first."""
     kind, name = named(call)
-    size = max(1, call.integer("limit", 100, maximum=1000))
+    size = max(1, call.query.limit)
     found = hub_refs.commits(call.ports, call.caller, kind, name, call.path["revision"], size + 1)
-    following = f"{endpoint(call)}/api/{kind}/{name}/commits/{found[-1].version}?limit={size}" if found[size:] else ""
-    headers = {"link": f'<{following}>; rel="next"'} if following else {}
+    headers = {}
+    if len(found) > size:
+        following = f"{endpoint(call)}/api/{kind}/{name}/commits/{found[-1].version}?limit={size}"
+        headers["link"] = f'<{following}>; rel="next"'
     return Answer(200, as_json([_commit(asset) for asset in found[:size]], headers))
 
 

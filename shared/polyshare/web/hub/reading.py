@@ -18,7 +18,7 @@ from polyshare.web.route import Answer, Call, Content
 def info(call: Call) -> Answer:
     """A repository and its files."""
     found = _repository(call)
-    detailed = call.query.get("blobs", "").lower() == "true"
+    detailed = call.query.blobs.lower() == "true"
     keep = ("size", "lfs") if detailed else ()
     siblings = [
         {"rfilename": path, **{name: repositories.entry(file)[name] for name in keep}}
@@ -32,7 +32,7 @@ def info(call: Call) -> Answer:
 
 def tree(call: Call) -> Answer:
     """The files in a folder."""
-    recursive = call.query.get("recursive", "").lower() in ("true", "1")
+    recursive = call.query.recursive.lower() in ("true", "1")
     return Answer(200, as_json(list(_repository(call).entries(call.path.get("path", ""), recursive=recursive))))
 
 

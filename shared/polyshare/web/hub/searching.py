@@ -10,6 +10,7 @@ from polyshare.domain.assets import COMPLETE, Kind
 from polyshare.operations.hub import repositories
 from polyshare.operations.reading.lineage import MAX_PAGE, listing
 from polyshare.web.hub.protocol import TAG_FIELDS, as_json, as_time, tags_of, warning
+from polyshare.web.hub.queries import SearchQuery
 from polyshare.web.route import Answer, Call
 
 _MOST_PAGES = 50  # for each kind of asset
@@ -17,11 +18,12 @@ _MOST_PAGES = 50  # for each kind of asset
 
 def search(call: Call) -> Answer:
     """Search models or datasets by name and by the tags of their cards. The most recently changed comes first."""
-    kinds, limit = repositories.kinds(call.path["kind"]), call.integer("limit", 0, maximum=10**9) or None
-    words = [word.rpartition("/")[2].lower() for word in call.query.get("search", "").split(",")]
-    wanted = set(filter(None, call.query.get("filter", "").lower().split(",")))
+    query: SearchQuery = call.query
+    kinds, limit = repositories.kinds(call.path["kind"]), query.limit or None
+    words = [word.rpartition("/")[2].lower() for word in query.search.split(",")]
+    wanted = set(filter(None, query.filter.lower().split(",")))
     notes: list[str] = []
-    if call.query.get("sort", "lastModified") != "lastModified":
+    if query.sort != "lastModified":
         notes.append("a registry sorts only by last_modified: polyshare list --sort orders by metrics")
     found = [one for kind in kinds for one in _usable(call, kind, words[0], None if wanted else limit, notes)]
     newest: dict[str, Listed] = {}
@@ -34,7 +36,7 @@ def search(call: Call) -> Answer:
 
 def _usable(call: Call, kind: Kind, word: str, limit: int | None, notes: list[str]) -> Iterator[Listed]:
     """The usable versions of the first `limit` names, or more."""
-    author, cursor, names = call.query.get("author", ""), "", set[tuple[str, str]]()
+    author, cursor, names = call.query.author, "", set[tuple[str, str]]()
     for _ in range(_MOST_PAGES):
         options: dict[str, Any] = {"q": word, "cursor": cursor, "limit": MAX_PAGE, "show": [*TAG_FIELDS]}
         page = listing(call.ports, call.caller, kind=kind.label, organisation=author, **options)

@@ -80,13 +80,13 @@ def start_uploads(call: Call) -> Answer:
 
 
 def admit_part(call: Call) -> None:
-    hub_parts.admit(call.ports, call.query.get("ticket", ""))
+    hub_parts.admit(call.ports, call.query.ticket)
 
 
 def put_part(call: Call) -> Answer:
     """Store a part of a large file. Clients require an ETag, but the registry doesn't use it."""
     assert call.stream is not None
-    hub_parts.put(call.ports, call.query["ticket"], call.stream)
+    hub_parts.put(call.ports, call.query.ticket, call.stream)
     return Answer(200, as_json({}, {"etag": '"stored"'}))
 
 
@@ -104,7 +104,7 @@ def verify(call: Call) -> Answer:
 def commit(call: Call) -> Answer:
     """Register the next version."""
     kind, name = named(call)
-    if call.path["revision"] != "main" or call.query.get("create_pr"):
+    if call.path["revision"] != "main" or call.query.create_pr:
         raise Invalid("a registry has versions, but no branches or pull requests: commit to main, then use create_tag")
     assert call.stream is not None
     oid, hidden = commits.commit(call.ports, call.caller, kind, name, call.stream)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from contextlib import closing, suppress
 from itertools import islice
-from typing import Any
+from typing import Annotated, Any
+
+from msgspec import Meta
 
 from polyshare import api
 from polyshare.domain.metadata import Metadata
@@ -19,12 +21,21 @@ from polyshare.operations.reading.status import status as status_of
 from polyshare.verify.document import content_of, data_report, facts, files_of
 from polyshare.web import pages
 from polyshare.web.pages import Page, charts, formats, trial, views
+from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
-QUERY = ("tab", "part", "q", "start")
 _TABS = ("card", "files", "training", "onnx", "lineage", "settings")
 _FILES, _CURVES = 100, 12  # on one page
 _LOG, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes that are read, characters that are shown
+
+
+class AssetQuery(Query, frozen=True):
+    """The tab, and the part, the filter and the first row of the tab with the files."""
+
+    tab: str = ""
+    part: str = ""
+    q: str = ""
+    start: Annotated[int, Meta(ge=0, le=10**8)] = 0
 
 
 def asset(call: Call) -> Answer:
@@ -40,7 +51,7 @@ def asset(call: Call) -> Answer:
     except (Conflict, Erased) as error:
         document, values["problem"] = None, error.message
     tabs = _tabs(status, document, governs=values["grants"] is not None)
-    tab = call.query.get("tab")
+    tab = call.query.tab
     if tab and tab not in _TABS:
         raise Invalid(f"unknown tab {tab[:50]!r}; supported: {', '.join(_TABS)}")
     if tab not in tabs:
@@ -113,8 +124,9 @@ def _card(call: Call, document: api.AssetDocument) -> dict[str, Any]:
 def _files(call: Call, document: api.AssetDocument) -> dict[str, Any]:
     """One page of the files whose paths have the text `q`."""
     parts = [part for part in ("main", "source", "report") if files_of(document, part)] or ["main"]
-    part, text = call.query.get("part", ""), call.query.get("q", "")
-    part, start = part if part in parts else parts[0], call.integer("start", 0, maximum=10**8)
+    query: AssetQuery = call.query
+    part = query.part if query.part in parts else parts[0]
+    text, start = query.q, query.start
     with closing(each_file(call.ports, call.caller, document.id, part)) as files:
         matching = (file for file, _ in files if text.lower() in file.path.lower())
         found = list(islice(matching, start, start + _FILES + 1))

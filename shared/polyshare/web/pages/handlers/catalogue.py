@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Annotated, Any
 from urllib.parse import urlencode
+
+from msgspec import Meta
 
 from polyshare import api
 from polyshare.domain.assets import Kind
@@ -20,31 +22,49 @@ from polyshare.verify.document import training_of
 from polyshare.web import pages
 from polyshare.web.pages import Page, Redirect, formats, views
 from polyshare.web.pages.differences import difference
+from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
-QUERY = ("q", "kind", "state", "versions", "sort", "cursor", "start")
 _ROWS, _METRICS, _MOST_COMPARED = 50, 4, 8
+
+
+class HomeQuery(Query, frozen=True):
+    q: str = ""
+    kind: str = ""
+    state: str = ""
+    versions: str = ""
+    sort: str = ""
+    cursor: str = ""
+    start: Annotated[int, Meta(ge=0, le=10_000)] = 0
+
+    def choices(self) -> dict[str, str]:
+        """The parameters that links to other pages of this list keep."""
+        choices = {"q": self.q, "kind": self.kind, "state": self.state, "versions": self.versions, "sort": self.sort}
+        return {name: value for name, value in choices.items() if value}
+
+
+class CompareQuery(Query, frozen=True):
+    refs: str = ""  # comma-separated
 
 
 def home(call: Call) -> Answer:
     """Search the assets that the caller can read."""
-    chosen = {name: call.query.get(name, "") for name in QUERY}
-    text = chosen["q"].strip()
+    query: HomeQuery = call.query
+    text = query.q.strip()
     if looks_like_an_id(text):
         return Answer(303, Redirect(pages.path_of(text)))
     if re.fullmatch("0x[0-9a-fA-F]{40}", text):
         return Answer(303, Redirect(pages.path_of(at_address(call.ports, call.caller, text).id)))
-    start = call.integer("start", 0, maximum=10_000)
-    found = _search(call, text, chosen, start)
+    found = _search(call, text, query)
     known = summaries(call.ports, found.assets)
     values = {
         "found": found,
-        "words": chosen["q"],
-        "kind": chosen["kind"],
+        "words": query.q,
+        "kind": query.kind,
         "kinds": [one.label for one in Kind],
         "states": list(STATES),
-        "chosen": {name: value for name, value in chosen.items() if value and name not in ("cursor", "start")},
-        "next_page": {"cursor": found.cursor} if found.cursor else {"start": start + _ROWS} if found.truncated else {},
+        "chosen": query.choices(),
+        "next_page": _next_page(found, query.start),
         "summaries": known,
         "columns": _columns(found.assets, known),
     }
@@ -60,7 +80,7 @@ def choose(call: Call) -> Answer:
 
 def compare(call: Call) -> Answer:
     """Assets side by side, and the differences of their code or files from those of the first."""
-    references = [ref for ref in call.query.get("refs", "").split(",") if ref]
+    references = [ref for ref in call.query.refs.split(",") if ref]
     if len(references) > _MOST_COMPARED:
         raise Invalid(f"{len(references)} assets are too many to compare: choose up to {_MOST_COMPARED}")
     documents = [document_of(call.ports, call.caller, ref) for ref in references]
@@ -85,16 +105,28 @@ def _job(document: api.AssetDocument) -> dict[str, Any]:
     return {"environment digest": job["image"].rpartition(":")[2][:12], "program": program, "GPUs": job.get("gpus", 0)}
 
 
-def _search(call: Call, text: str, chosen: Mapping[str, str], start: int) -> api.Listing:
-    if chosen["versions"] not in ("", "all", "newest"):
+def _next_page(found: api.Listing, start: int) -> dict[str, str | int]:
+    """The query parameter that leads to the next page, if there is one. A sorted list has no cursor."""
+    if found.cursor:
+        return {"cursor": found.cursor}
+    if found.truncated:
+        return {"start": start + _ROWS}
+    return {}
+
+
+def _search(call: Call, text: str, query: HomeQuery) -> api.Listing:
+    if query.versions not in ("", "all", "newest"):
         raise Invalid("versions is all or newest")
     is_digest = re.fullmatch("(sha256:)?[0-9a-f]{64}", text.lower())
     default = "all" if is_digest or pages.wants_json(call.headers) else "newest"
-    is_all, sort = (chosen["versions"] or default) == "all", chosen["sort"]
-    by = sort if sort in ORDERS else ""
-    view = View(not is_all, is_all or bool(chosen["kind"]), chosen["state"], by, start)
-    common: dict[str, Any] = {"kind": chosen["kind"], "cursor": chosen["cursor"], "sort": "" if by else sort}
-    common |= {"limit": _ROWS, "view": view}
+    is_all = (query.versions or default) == "all"
+    column, metric = "", query.sort
+    if query.sort in ORDERS:
+        column, metric = query.sort, ""
+    view = View(
+        per_name=not is_all, translations=is_all or bool(query.kind), state=query.state, by=column, start=query.start
+    )
+    common: dict[str, Any] = {"kind": query.kind, "cursor": query.cursor, "sort": metric, "limit": _ROWS, "view": view}
     if is_digest:
         digest = text.lower().removeprefix("sha256:")
         found = listing(call.ports, call.caller, sha256=digest, **common)

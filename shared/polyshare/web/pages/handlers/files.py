@@ -12,7 +12,12 @@ from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.web import downloads, pages
 from polyshare.web.pages import Page, formats, runtime, trial, views
+from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
+
+
+class MediaQuery(Query, frozen=True):
+    path: str = ""
 
 
 def download(call: Call) -> Answer:
@@ -27,7 +32,7 @@ async def archive(call: Call) -> Answer:
 
 def file(call: Call) -> Answer:
     """An image or a sound of an asset."""
-    path = call.query.get("path", "")
+    path = call.query.path
     kind = views.media_type(path)
     data = read_file(call.ports, call.caller, call.path["ref"], path, limit=views.LARGEST_SHOWN)
     note_read(call.ports, call.caller, call.path["ref"])

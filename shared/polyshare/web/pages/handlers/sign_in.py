@@ -7,8 +7,24 @@ from polyshare.errors import Unauthenticated
 from polyshare.operations.pages import sessions, sign_in
 from polyshare.web import pages
 from polyshare.web.pages import Page, Redirect, oidc
+from polyshare.web.query import Query
 from polyshare.web.request import caller_of
 from polyshare.web.route import Answer, Call
+
+
+class LinkQuery(Query, frozen=True):
+    code: str = ""
+
+
+class SignedInQuery(Query, frozen=True):
+    """The parameters with which an OIDC issuer sends a browser back."""
+
+    code: str | None = None
+    state: str = ""
+    iss: str = ""
+    session_state: str = ""
+    error: str = ""
+    error_description: str = "sign in again"
 
 
 def offer_link(call: Call) -> Answer:
@@ -33,7 +49,7 @@ def join(call: Call) -> Answer:
 
 def use_link(call: Call) -> Answer:
     """Ask whether to sign in with a one-time link: it may be from somebody else, who wants what is then registered."""
-    code = call.query.get("code", "")
+    code = call.query.code
     token = sign_in.redeem(call.ports, code, keep=True)
     user = caller_of(call.ports, f"Bearer {token}", call.ports.clock.now())
     values = {"user": user.subject, "organisations": ", ".join(user.organisations), "code": code}
@@ -56,12 +72,11 @@ def issuer(call: Call) -> Answer:
 
 def signed_in(call: Call) -> Answer:
     """The way back from the issuer."""
-    if "code" not in call.query:
-        raise Unauthenticated(
-            f"the issuer refused this sign-in: {call.query.get('error_description', 'sign in again')}"
-        )
+    query: SignedInQuery = call.query
+    if query.code is None:
+        raise Unauthenticated(f"the issuer refused this sign-in: {query.error_description}")
     secret = pages.cookie(call.headers, pages.SECRET)
-    grant = oidc.finish(call.ports.settings, secret, call.query.get("state", ""), call.query["code"])
+    grant = oidc.finish(call.ports.settings, secret, query.state, query.code)
     return Answer(303, Redirect("/", session=sessions.begin(call.ports, grant), secret=""))
 
 

@@ -25,17 +25,23 @@ from polyshare.operations.registration.staging import Staging
 from polyshare.verify.document import training_of
 from polyshare.web import pages
 from polyshare.web.pages import Page, Redirect, formats
+from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
 _INPUT = "input-"  # begins the name of a channel's field
 _FIELDS = ("name", "organisation", "dataset", "image", "visibility")
 
 
+class TrainQuery(Query, frozen=True):
+    dataset: str = ""
+    like: str = ""  # the model whose training is repeated
+
+
 def train(call: Call) -> Answer:
     """A form for a training, filled in with the request of an earlier one."""
     pages.check_publisher(call.caller)
-    known = {"dataset": call.query.get("dataset", "")}
-    like = document_of(call.ports, call.caller, call.query["like"]) if call.query.get("like") else None
+    known = {"dataset": call.query.dataset}
+    like = document_of(call.ports, call.caller, call.query.like) if call.query.like else None
     if like is not None:
         earlier = training_of(like)
         names = {one.id: formats.reference(one) for one in like.lineage if one.id}

@@ -1,0 +1,57 @@
+"""A route's struct parses and checks its query string."""
+
+from __future__ import annotations
+
+from typing import Annotated
+from urllib.parse import parse_qsl
+
+import pytest
+from msgspec import Meta, field
+
+from polyshare.errors import Invalid
+from polyshare.web.query import Query, Wait, read_query
+
+
+class Example(Query, frozen=True):
+    text: Annotated[str, Meta(max_length=3, description="a text")] = "a"
+    count: Annotated[int, Meta(ge=0, le=100)] = -1
+    wait: Wait = 0
+    colour: Annotated[str, Meta(extra_json_schema={"enum": ["red"]})] = field(name="colour[]", default="")
+
+
+def read(query: str, **options: bool) -> Example:
+    return read_query(Example, parse_qsl(query, keep_blank_values=True), **options)
+
+
+def test_values_get_their_types_and_defaults() -> None:
+    assert read("") == Example("a", -1, 0, "")
+    assert read("text=007&count=007&wait=5e-1") == Example("007", 7, 0.5)
+
+
+def test_a_rule_that_is_only_documented_is_left_to_the_operation() -> None:
+    assert read("colour[]=blue").colour == "blue"
+
+
+def test_forms_can_send_empty_text() -> None:
+    assert read("text=", allow_empty=True).text == ""
+
+
+@pytest.mark.parametrize(
+    ("query", "message"),
+    [
+        ("other=1", "unknown query parameter 'other'; supported: text, count, wait, colour[]"),
+        ("count=1&count=1", "query parameter count is repeated"),
+        ("text=", "query parameter text is empty: leave it out or set a value"),
+        ("text=%00", "query parameter text contains a NUL character"),
+        ("text=long", "query parameter text is longer than 3 characters"),
+        ("count=1e1", "query parameter count is not an integer"),
+        ("count=101", "query parameter count is not between 0 and 100"),
+        ("count=-1", "query parameter count is not a decimal number, such as 10 or 0.5"),
+        ("wait=nan", "query parameter wait is not a decimal number, such as 10 or 0.5"),
+        ("wait=1e999", "query parameter wait is not between 0 and 30"),
+    ],
+)
+def test_a_refusal_names_the_parameter(query: str, message: str) -> None:
+    with pytest.raises(Invalid) as refused:
+        read(query)
+    assert refused.value.message == message
