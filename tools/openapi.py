@@ -24,7 +24,7 @@ import msgspec
 from polyshare import api, errors
 from polyshare.events import ROUTES
 from polyshare.web import FUNCTIONS
-from polyshare.web.auth import AUDIENCE
+from polyshare.web.access.auth import AUDIENCE
 from polyshare.web.function import Function
 from polyshare.web.problems import PROBLEM, title_of
 from polyshare.web.route import Content, Route

@@ -16,8 +16,8 @@ from polyshare.errors import Misconfigured
 from polyshare.ports import Bus, Inbox, Ledger, Store
 from polyshare.settings import Settings
 from polyshare.telemetry import logs
-from polyshare.web.auth import Authenticator, Issuer
-from polyshare.web.request_counter import RequestCounter
+from polyshare.web.access.auth import Authenticator, Issuer
+from polyshare.web.access.request_counter import RequestCounter
 
 if TYPE_CHECKING:
     from polyshare.api import InboxCredentials

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from polyshare.api import InboxCredentials
     from polyshare.catalogue import Catalogue
     from polyshare.jobs.job import Runner
-    from polyshare.web.auth import Authenticator
+    from polyshare.web.access.auth import Authenticator
 
 _THREADS = 8
 

@@ -20,7 +20,7 @@ from polyshare.jobs.job import Job
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Signed
 from polyshare.store.inbox import StoreInbox
-from polyshare.web.auth import Authenticator
+from polyshare.web.access.auth import Authenticator
 from tests.fakes.runner import FakeRunner
 from tests.fakes.store import MemoryStore
 from tests.simulation.faults import (

@@ -20,7 +20,7 @@ from polyshare.api import InboxCredentials
 from polyshare.catalogue import tables
 from polyshare.domain.assets import Caller
 from polyshare.events import ROUTES, Event
-from polyshare.web.auth import AUDIENCE, Authenticator, Issuer
+from polyshare.web.access.auth import AUDIENCE, Authenticator, Issuer
 from tests.support.paths import ROOT
 from tests.support.world import ALICE, World, permitted
 

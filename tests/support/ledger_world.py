@@ -32,7 +32,7 @@ from polyshare.ledger.record import Record, asset_address
 from polyshare.ledger.rpc import Nodes, Rpc
 from polyshare.ports import Attestation, Entry, Ledger, Register, Result, Revocation, TrustRoot
 from polyshare.settings import Settings
-from polyshare.web.auth import Authenticator
+from polyshare.web.access.auth import Authenticator
 
 _SETTINGS = Settings(
     database="sqlite://",

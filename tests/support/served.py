@@ -18,7 +18,7 @@ from joserfc import jwt
 from joserfc.jwk import ECKey, KeySet
 
 from polyshare.events import ASSET_REGISTERED, Event
-from polyshare.web.auth import AUDIENCE
+from polyshare.web.access.auth import AUDIENCE
 from tests.support.ledger_world import free_port
 
 ISSUER, TOKEN = "https://issuer.example.org", "the-platforms-own-token"

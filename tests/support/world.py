@@ -28,7 +28,7 @@ from polyshare.ledger.record import trust_root_document
 from polyshare.ports import Bucket, Ledger, Signed, Store
 from polyshare.settings import Settings
 from polyshare.store.inbox import StoreInbox
-from polyshare.web.auth import Authenticator
+from polyshare.web.access.auth import Authenticator
 from polyshare.web.function import Function
 from polyshare.web.query import read_query
 from polyshare.web.route import Call

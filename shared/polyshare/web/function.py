@@ -35,12 +35,12 @@ from polyshare.errors import (
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web import pages, reference
-from polyshare.web.auth import bearer_of_basic
+from polyshare.web.access.auth import bearer_of_basic
+from polyshare.web.access.notifiers import check_notifier, consent
+from polyshare.web.access.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
 from polyshare.web.form import is_form
-from polyshare.web.notifiers import check_notifier, consent
 from polyshare.web.problems import problem, retry_headers
 from polyshare.web.query import read_query
-from polyshare.web.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
 from polyshare.web.readiness import Readiness
 from polyshare.web.request import (
     LARGEST_ANONYMOUS,

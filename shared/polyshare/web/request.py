@@ -21,7 +21,7 @@ from polyshare.errors import (
 )
 from polyshare.operations.governance import tokens
 from polyshare.operations.pages import sessions
-from polyshare.web.auth import is_secret
+from polyshare.web.access.auth import is_secret
 from polyshare.web.threads import in_thread
 
 LARGEST_BODY = 32 * 1024 * 1024  # bytes: enough for a manifest of 100,000 files

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from polyshare.domain.assets import Role, check_name
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout, read_json
-from polyshare.web.auth import AUDIENCE
+from polyshare.web.access.auth import AUDIENCE
 
 if TYPE_CHECKING:
     from starlette.routing import Route

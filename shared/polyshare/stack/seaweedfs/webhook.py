@@ -12,7 +12,7 @@ from polyshare import events
 from polyshare.disk.private_files import read_secret
 from polyshare.operations.inbox.sources import completed_by
 from polyshare.settings import Settings
-from polyshare.web.auth import is_secret
+from polyshare.web.access.auth import is_secret
 
 if TYPE_CHECKING:
     from starlette.routing import Route

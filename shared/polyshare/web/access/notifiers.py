@@ -10,7 +10,7 @@ from functools import lru_cache
 from polyshare.context import Ports
 from polyshare.errors import Unauthenticated
 from polyshare.settings import function_url
-from polyshare.web.auth import Authenticator, Issuer, bearer_of_basic
+from polyshare.web.access.auth import Authenticator, Issuer, bearer_of_basic
 from polyshare.web.request import check_platform
 
 

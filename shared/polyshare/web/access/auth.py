@@ -18,7 +18,7 @@ from typing import Any
 
 from polyshare.domain.assets import ANONYMOUS, LATEST_TIME, Caller, Login, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
-from polyshare.web.issuer_keys import IssuerKeys
+from polyshare.web.access.issuer_keys import IssuerKeys
 
 AUDIENCE = "polyshare"
 ALGORITHMS = ["EdDSA", "Ed25519", "ES256", "ES384", "ES512", "RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]

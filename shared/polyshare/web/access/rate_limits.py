@@ -11,7 +11,7 @@ from starlette.requests import Request
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.errors import TooManyRequests, Unauthenticated
-from polyshare.web.request_counter import WINDOW_SECONDS
+from polyshare.web.access.request_counter import WINDOW_SECONDS
 from polyshare.web.route import Route
 
 
