@@ -7,7 +7,7 @@ from polyshare.errors import Conflict
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign
-from polyshare.web.downloads import ArchiveQuery, FileQuery, file, proven
+from polyshare.web.files.downloads import ArchiveQuery, FileQuery, file, proven
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Content, Route
 

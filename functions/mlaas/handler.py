@@ -14,7 +14,7 @@ from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
 from polyshare.operations import mlaas as operations
 from polyshare.operations.reading.content import archive, open_content, read
-from polyshare.web.form import form_parts
+from polyshare.web.files.form import form_parts
 from polyshare.web.function import Function
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call, Content, Route

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.web import pages
-from polyshare.web.downloads import ArchiveQuery, FileQuery
+from polyshare.web.files.downloads import ArchiveQuery, FileQuery
+from polyshare.web.files.uploads import confirm_upload, upload_urls
 from polyshare.web.function import Function
 from polyshare.web.pages import Page, Redirect
 from polyshare.web.pages.handlers import assets, catalogue, datasets, files, fixed, settings, training
@@ -21,7 +22,6 @@ from polyshare.web.pages.handlers.sign_in import (
     use_link,
 )
 from polyshare.web.route import Content, Route
-from polyshare.web.uploads import confirm_upload, upload_urls
 
 _PAGE, _BYTES = {200: Page}, {200: Content}
 _REGISTERED: dict[int, type] = {201: api.Registered, 202: api.Uploading}

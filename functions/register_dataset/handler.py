@@ -12,10 +12,10 @@ from polyshare.operations.inbox.drops import look_at_keys, start_time
 from polyshare.operations.registration.files import register_dataset as register
 from polyshare.store.notifications import handshake, keys
 from polyshare.web.access.notifiers import is_validation
-from polyshare.web.form_registration import register_request
+from polyshare.web.files.form_registration import register_request
+from polyshare.web.files.uploads import confirm_upload, upload_urls
 from polyshare.web.function import Function
 from polyshare.web.route import Answer, Call, Route
-from polyshare.web.uploads import confirm_upload, upload_urls
 
 
 def post(call: Call) -> Answer:

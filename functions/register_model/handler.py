@@ -9,11 +9,11 @@ from polyshare.domain.assets import Kind
 from polyshare.operations.registration.environments import describe
 from polyshare.operations.registration.files import register_imported
 from polyshare.operations.registration.models import register_model as register
-from polyshare.web.form_registration import register_request
+from polyshare.web.files.form_registration import register_request
+from polyshare.web.files.uploads import confirm_upload, upload_urls
 from polyshare.web.function import Function
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call, Route
-from polyshare.web.uploads import confirm_upload, upload_urls
 
 
 class EnvironmentQuery(Query, frozen=True):

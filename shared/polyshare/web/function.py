@@ -38,7 +38,8 @@ from polyshare.web import pages, reference
 from polyshare.web.access.auth import bearer_of_basic
 from polyshare.web.access.notifiers import check_notifier, consent
 from polyshare.web.access.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
-from polyshare.web.form import is_form
+from polyshare.web.files.form import is_form
+from polyshare.web.files.streams import streamed
 from polyshare.web.problems import problem, retry_headers
 from polyshare.web.query import read_query
 from polyshare.web.readiness import Readiness
@@ -57,7 +58,6 @@ from polyshare.web.request import (
 )
 from polyshare.web.request_log import RequestLog, observed
 from polyshare.web.route import Call, Content, Route
-from polyshare.web.streams import streamed
 from polyshare.web.threads import in_thread
 
 _BASIC = 'Basic realm="polyshare", charset="UTF-8"'

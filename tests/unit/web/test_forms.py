@@ -11,7 +11,7 @@ from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration.staging import Staging
 from polyshare.ports import Bucket
-from polyshare.web.form import form_parts
+from polyshare.web.files.form import form_parts
 from tests.support.http_world import HttpWorld
 from tests.support.world import ALICE, IMAGE, READER
 

@@ -10,7 +10,7 @@ from polyshare.errors import Unauthenticated
 from polyshare.operations.access import organisation_of
 from polyshare.operations.hub import repositories
 from polyshare.operations.reading.fetch_asset import note_read, sign
-from polyshare.web.downloads import ranged
+from polyshare.web.files.downloads import ranged
 from polyshare.web.hub.protocol import as_json, as_time, named, tags_of
 from polyshare.web.route import Answer, Call, Content
 

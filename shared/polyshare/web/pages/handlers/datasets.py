@@ -9,9 +9,9 @@ from polyshare.domain.manifest import is_own
 from polyshare.domain.selection import Selection
 from polyshare.operations.registration.files import register_dataset
 from polyshare.web import pages
+from polyshare.web.files.uploads import registration
 from polyshare.web.pages import Page
 from polyshare.web.route import Answer, Call
-from polyshare.web.uploads import registration
 
 
 def add(call: Call) -> Answer:

@@ -10,7 +10,8 @@ from polyshare import api
 from polyshare.errors import NotFound, Unavailable
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
-from polyshare.web import downloads, pages
+from polyshare.web import pages
+from polyshare.web.files import downloads
 from polyshare.web.pages import Page, formats, runtime, trial, views
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call

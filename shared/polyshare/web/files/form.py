@@ -9,7 +9,7 @@ from email.utils import collapse_rfc2231_value
 from itertools import groupby
 
 from polyshare.errors import Invalid, TooLarge
-from polyshare.web.streams import SIGNED_UPLOADS
+from polyshare.web.files.streams import SIGNED_UPLOADS
 
 MOST_PARTS = 1000
 

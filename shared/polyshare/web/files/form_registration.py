@@ -17,9 +17,9 @@ from polyshare.domain.values import read_metadata, read_pairs, read_parameter
 from polyshare.errors import Invalid, TooLarge
 from polyshare.operations.access import organisation_of
 from polyshare.operations.registration.staging import Staging
-from polyshare.web.form import FormPart, form_parts
+from polyshare.web.files.form import FormPart, form_parts
+from polyshare.web.files.uploads import registration
 from polyshare.web.route import Answer, Call
-from polyshare.web.uploads import registration
 
 Register: TypeAlias = Callable[..., api.Registered | api.Uploading]
 _FORMS: dict[Kind, tuple[type[api.Registration], str]] = {  # the body, and its list of files
