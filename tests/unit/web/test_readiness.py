@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from polyshare.context import Ports
-from polyshare.web import FUNCTIONS, readiness
+from polyshare.web import FUNCTIONS
+from polyshare.web.function import readiness
 from tests.support.http_world import HttpWorld, Reply, application
 
 

@@ -11,9 +11,9 @@ from starlette.responses import Response
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.operations.hub import repositories
 from polyshare.web.function import Function
+from polyshare.web.function.request_log import RequestLog
 from polyshare.web.hub.protocol import as_header
 from polyshare.web.problems import problem
-from polyshare.web.request_log import RequestLog
 from polyshare.web.route import Route
 
 _REPOSITORY = "/api/(models|datasets)/[^/]+/[^/]+/"

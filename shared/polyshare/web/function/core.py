@@ -40,9 +40,10 @@ from polyshare.web.access.notifiers import check_notifier, consent
 from polyshare.web.access.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
 from polyshare.web.files.form import is_form
 from polyshare.web.files.streams import streamed
+from polyshare.web.function.readiness import Readiness
+from polyshare.web.function.request_log import RequestLog, observed
 from polyshare.web.problems import problem, retry_headers
 from polyshare.web.query import read_query
-from polyshare.web.readiness import Readiness
 from polyshare.web.request import (
     LARGEST_ANONYMOUS,
     LARGEST_BODY,
@@ -56,7 +57,6 @@ from polyshare.web.request import (
     route_path,
     session_of,
 )
-from polyshare.web.request_log import RequestLog, observed
 from polyshare.web.route import Call, Content, Route
 from polyshare.web.threads import in_thread
 
