@@ -42,6 +42,7 @@ from polyshare.web.files.form import is_form
 from polyshare.web.files.streams import streamed
 from polyshare.web.function.readiness import Readiness
 from polyshare.web.function.request_log import RequestLog, observed
+from polyshare.web.pages import rendering
 from polyshare.web.problems import problem, retry_headers
 from polyshare.web.query import read_query
 from polyshare.web.request import (
@@ -116,7 +117,7 @@ class Function:
             if isinstance(error, PolyshareError) and error.status != 500:
                 log.problem = {"problem": error.message[:500]}
                 if self.html and "text/html" in request.headers.get("accept", ""):
-                    page = pages.refuse(request, error)
+                    page = rendering.refuse(request, error)
                     page.headers.update(retry_headers(error))
                     return page
                 challenge = {"www-authenticate": _BASIC} if self.basic and error.status == 401 else None
@@ -220,7 +221,7 @@ class Function:
         if route.method != "GET":
             await _send_events(ports)
         if isinstance(answer.body, pages.Page | pages.Redirect | pages.File):
-            shown: Response = await in_thread(lambda: pages.respond(request, answer.body, answer.status))
+            shown: Response = await in_thread(lambda: rendering.respond(request, answer.body, answer.status))
             return shown
         if isinstance(answer.body, Content):
             return await _stream(answer.status, answer.body, head=request.method == "HEAD")

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
-from polyshare.web import pages, reference
-from polyshare.web.pages import Page
+import mimetypes
+from importlib.resources import files
+
+from polyshare.errors import NotFound
+from polyshare.web import reference
+from polyshare.web.pages import File, Page, runtime
 from polyshare.web.route import Answer, Call
+
+_CACHE_SECONDS = 3600
 
 
 def http_reference(call: Call) -> Answer:
@@ -14,9 +20,18 @@ def http_reference(call: Call) -> Answer:
 
 def static(call: Call) -> Answer:
     """A stylesheet or script of the pages."""
-    return Answer(200, pages.static(call.path["name"]))
+    name = call.path["name"]
+    if name in runtime.PACKAGE.files:
+        kind = "text/javascript" if name.endswith(".mjs") else "application/wasm"
+        return Answer(200, File(runtime.compressed(name), kind, seconds=_CACHE_SECONDS, is_gzip=True))
+    file = files("polyshare.web.pages") / "static" / name
+    if "/" in name or name.startswith(".") or not file.is_file():
+        raise NotFound(f"there is no {name[:100]!r}")
+    return Answer(200, File(file.read_bytes(), mimetypes.guess_type(name)[0] or "text/plain", seconds=_CACHE_SECONDS))
 
 
 def verify(call: Call) -> Answer:
-    """Verify files in the browser."""
-    return Answer(200, pages.verifier())
+    """Verify files in the browser. This page can't send anything anywhere."""
+    data = (files("polyshare.verify") / "javascript" / "verify.html").read_bytes()
+    policy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'"
+    return Answer(200, File(data, "text/html", policy=policy))
