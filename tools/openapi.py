@@ -25,7 +25,7 @@ from polyshare import api, errors
 from polyshare.events import ROUTES
 from polyshare.web import FUNCTIONS
 from polyshare.web.access.auth import AUDIENCE
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction, BasicAuthFunction, EventFunction
 from polyshare.web.problems import PROBLEM, title_of
 from polyshare.web.route import Content, Route
 
@@ -62,7 +62,7 @@ def document() -> dict[str, Any]:
             used += [kind for kind in (*bodies, *route.answers.values()) if kind not in (None, Content, object)]
             path = f"/{function.name}{route.path.rstrip('/')}".replace(":path", "")
             paths.setdefault(path, {})[route.method.lower()] = _operation(function, route)
-        if function.on_event is not None:
+        if isinstance(function, EventFunction):
             post = paths.setdefault(f"/{function.name}", {}).setdefault("post", {})
             _add_event(function, post)
     return {
@@ -108,8 +108,8 @@ def example(function: str, operation: str) -> dict[str, Any]:
     return found
 
 
-def _load(name: str) -> Function:
-    function: Function = importlib.import_module(f"functions.{name}.handler").function
+def _load(name: str) -> ApiFunction:
+    function: ApiFunction = importlib.import_module(f"functions.{name}.handler").function
     return function
 
 
@@ -118,7 +118,7 @@ def _about(name: str) -> str:
     return " ".join(text.split())
 
 
-def _operation(function: Function, route: Route) -> dict[str, Any]:
+def _operation(function: ApiFunction, route: Route) -> dict[str, Any]:
     name = getattr(route.handler, "__name__", "")
     shown = example(function.name, name)
     summary = " ".join((route.handler.__doc__ or "").split())
@@ -193,7 +193,7 @@ def _descriptions(kind: Any) -> list[tuple[str, str]]:
     ]
 
 
-def _add_event(function: Function, post: dict[str, Any]) -> None:
+def _add_event(function: ApiFunction, post: dict[str, Any]) -> None:
     """Add the events that a function subscribes to, to any other operation at the same path."""
     types = [kind for kind, subscribers in ROUTES.items() if function.name in subscribers]
     event = {
@@ -239,11 +239,17 @@ def _query_parameters(route: Route) -> Iterator[dict[str, Any]]:
         yield {"name": field.encode_name, "in": "query", "description": description, "schema": schema}
 
 
-def _security(function: Function, route: Route) -> list[dict[str, Any]]:
-    if route.auth in ("job", "platform"):
-        return [{"job" if route.auth == "job" else "events": []}]
-    ways: list[dict[str, Any]] = [{"token": []}, {"basic": []}] if function.basic else [{"token": []}]
-    return [*ways, {}] if route.auth == "anyone" else ways
+def _security(function: ApiFunction, route: Route) -> list[dict[str, Any]]:
+    if route.auth == "job":
+        return [{"job": []}]
+    if route.auth == "platform":
+        return [{"events": []}]
+    ways: list[dict[str, Any]] = [{"token": []}]
+    if isinstance(function, BasicAuthFunction):
+        ways.append({"basic": []})
+    if route.auth == "anyone":
+        ways.append({})
+    return ways
 
 
 def _fields(route: Route) -> tuple[Any, ...]:
@@ -264,11 +270,11 @@ def _answer(kind: type[Any] | None) -> dict[str, Any]:
     return {"description": about, "content": {"application/json": schema}}
 
 
-def _failures(function: Function, route: Route) -> set[int]:
+def _failures(function: ApiFunction, route: Route) -> set[int]:
     failures = {400, 401, 429, 500, 503}
     if route.method != "GET":
         failures |= {403, 409, 413}
-    if function.basic:
+    if isinstance(function, BasicAuthFunction):
         failures |= {403, 404, 409, 410, 422}
     if _names_assets(route):
         failures |= {403, 404, 409, 410}

@@ -3,7 +3,7 @@
 from polyshare.context import Ports
 from polyshare.events import Event
 from polyshare.operations.registration.anchor import anchor as write_pending
-from polyshare.web.function import Function
+from polyshare.web.function import EventFunction
 
 
 def run(ports: Ports, event: Event) -> None:
@@ -11,5 +11,5 @@ def run(ports: Ports, event: Event) -> None:
     write_pending(ports)
 
 
-function = Function("anchor", on_event=run, needs=["ledger_key_file"])
+function = EventFunction("anchor", on_event=run, needs=["ledger_key_file"])
 anchor = function.serve

@@ -11,7 +11,7 @@ from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
 from polyshare.operations.reading.lineage import MAX_PAGE, lineage, listing
 from polyshare.operations.storage.usage import usage as usage_of
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query
 from polyshare.web.route import Answer, Call, Route
 
@@ -96,7 +96,7 @@ def usage(call: Call) -> Answer:
     return Answer(200, usage_of(call.ports, call.caller, call.query.organisation or None))
 
 
-function = Function(
+function = ApiFunction(
     "catalogue",
     [
         Route("GET", "/", find, {200: api.Listing}, auth="anyone", query=SearchQuery),

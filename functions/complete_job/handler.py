@@ -5,7 +5,7 @@ from functools import partial
 from polyshare import api
 from polyshare.operations.jobs import requests as jobs
 from polyshare.operations.jobs.results import complete as accept
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.route import Answer, Call, Route
 
 
@@ -44,7 +44,7 @@ def admit(call: Call) -> None:
 
 _Step = partial(Route, "POST", auth="job", admit=admit)
 
-function = Function(
+function = ApiFunction(
     "complete_job",
     [
         _Step("/{job}/start", start, {200: api.JobDocument}, body=api.StartJob),

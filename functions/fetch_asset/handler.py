@@ -8,7 +8,7 @@ from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign
 from polyshare.web.files.downloads import ArchiveQuery, FileQuery, file, proven
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.route import Answer, Call, Content, Route
 
 
@@ -43,7 +43,7 @@ def triton(call: Call) -> Answer:
     return Answer(200, Content(pieces, tar.size_of([file[:2] for file in files]), "application/x-tar"))
 
 
-function = Function(
+function = ApiFunction(
     "fetch_asset",
     [
         Route("GET", "/{ref}", get, {200: api.AssetDocument}, auth="anyone"),

@@ -10,7 +10,7 @@ from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import impact as impact_of
 from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query
 from polyshare.web.route import Answer, Call, Route
 
@@ -117,7 +117,7 @@ def audit(call: Call) -> Answer:
     return Answer(200, found)
 
 
-function = Function(
+function = ApiFunction(
     "govern",
     [
         Route("GET", "/audit", audit, {200: api.AuditLog}, query=AuditQuery),

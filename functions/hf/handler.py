@@ -72,6 +72,5 @@ function = HubFunction(
             admit=lambda call: organisation_of(call.caller, call.path["org"]),
         ),
     ],
-    forms=True,
 )
 hf = function.serve

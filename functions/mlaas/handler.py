@@ -15,7 +15,7 @@ from polyshare.errors import Invalid
 from polyshare.operations import mlaas as operations
 from polyshare.operations.reading.content import archive, open_content, read
 from polyshare.web.files.form import form_parts
-from polyshare.web.function import Function
+from polyshare.web.function import BasicAuthFunction
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call, Content, Route
 
@@ -127,7 +127,7 @@ def _content(call: Call, *kinds: Kind) -> Answer:
     return Answer(200, Content(pieces, size, kind, {"etag": f'"{etag}"', "content-disposition": disposition}))
 
 
-function = Function(
+function = BasicAuthFunction(
     "mlaas",
     [
         Route("POST", "/dataset", dataset, {201: bodies.DatasetReserved}, body=bodies.ReserveDataset),
@@ -149,6 +149,5 @@ function = Function(
             query=VerifyQuery,
         ),
     ],
-    basic=True,
 )
 mlaas = function.serve

@@ -6,8 +6,8 @@ from polyshare import api
 from polyshare.web import pages
 from polyshare.web.files.downloads import ArchiveQuery, FileQuery
 from polyshare.web.files.uploads import confirm_upload, upload_urls
-from polyshare.web.function import Function
 from polyshare.web.pages import Page, Redirect
+from polyshare.web.pages.function import PageFunction
 from polyshare.web.pages.handlers import assets, catalogue, datasets, files, fixed, settings, training
 from polyshare.web.pages.handlers.sign_in import (
     LinkQuery,
@@ -26,7 +26,7 @@ from polyshare.web.route import Content, Route
 _PAGE, _BYTES = {200: Page}, {200: Content}
 _REGISTERED: dict[int, type] = {201: api.Registered, 202: api.Uploading}
 
-function = Function(
+function = PageFunction(
     "page",
     [
         Route("GET", "/", catalogue.home, _PAGE, auth="anyone", query=catalogue.HomeQuery),
@@ -60,7 +60,5 @@ function = Function(
         Route("GET", "/signed-in", signed_in, {303: Redirect}, auth="anyone", query=SignedInQuery),
         Route("POST", "/sign-out", sign_out, {303: Redirect}, auth="anyone"),
     ],
-    html=True,
-    forms=True,
 )
 page = function.serve

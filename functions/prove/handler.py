@@ -8,7 +8,7 @@ from polyshare import api
 from polyshare.ledger import artifacts
 from polyshare.operations.reading.prove import contract, proof, trust
 from polyshare.operations.reading.prove import records as all_records
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query
 from polyshare.web.route import Answer, Call, Route
 
@@ -55,7 +55,7 @@ def ledger(call: Call) -> Answer:
     return Answer(200, call.ports.ledger().forward(call.body))
 
 
-function = Function(
+function = ApiFunction(
     "prove",
     [
         Route("GET", "/trust-root", trust_root, {200: api.TrustRootDocument}, auth="anyone"),

@@ -7,7 +7,7 @@ from msgspec import Meta
 
 from polyshare import api
 from polyshare.operations.reading.status import queue, status
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.query import LARGEST_INTEGER, Query, Wait
 from polyshare.web.route import Answer, Call, Route
 from polyshare.web.threads import in_thread
@@ -40,7 +40,7 @@ def all_jobs(call: Call) -> Answer:
     return Answer(200, queue(call.ports, call.caller))
 
 
-function = Function(
+function = ApiFunction(
     "query_status",
     [
         Route("GET", "/", all_jobs, {200: api.Queue}),

@@ -14,7 +14,7 @@ from polyshare.store.notifications import handshake, keys
 from polyshare.web.access.notifiers import is_validation
 from polyshare.web.files.form_registration import register_request
 from polyshare.web.files.uploads import confirm_upload, upload_urls
-from polyshare.web.function import Function
+from polyshare.web.function import EventFunction
 from polyshare.web.route import Answer, Call, Route
 
 
@@ -49,15 +49,15 @@ def dropped(ports: Ports, event: Event) -> None:
     look_at_keys(ports, list(keys(event.subject, event.data)))
 
 
-function = Function(
+function = EventFunction(
     "register_dataset",
-    [
+    on_event=dropped,
+    routes=[
         Route("POST", "/", post, {201: api.Registered, 202: api.Uploading}, body=api.RegisterDataset, file="file"),
         Route("POST", "/inbox", inbox, {200: api.InboxCredentials}, body=api.AskInboxCredentials),
         Route("POST", "/notifications", notified, {200: api.Subscribed, 204: None}, body=Any, auth="platform"),
         Route("POST", "/{id}/urls", upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),
         Route("POST", "/{id}/confirm", confirm_upload, {201: api.Registered, 202: api.Uploading}),
     ],
-    on_event=dropped,
 )
 register_dataset = function.serve

@@ -11,7 +11,7 @@ from polyshare.operations.registration.files import register_imported
 from polyshare.operations.registration.models import register_model as register
 from polyshare.web.files.form_registration import register_request
 from polyshare.web.files.uploads import confirm_upload, upload_urls
-from polyshare.web.function import Function
+from polyshare.web.function import ApiFunction
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call, Route
 
@@ -37,7 +37,7 @@ def environment(call: Call) -> Answer:
 
 _REGISTRATION = {201: api.Registered, 202: api.Uploading}
 
-function = Function(
+function = ApiFunction(
     "register_model",
     [
         Route("POST", "/", post, _REGISTRATION, body=api.RegisterModel, file="source"),

@@ -4,7 +4,7 @@ from polyshare.context import Ports
 from polyshare.events import JOB_CANCELLED, Event
 from polyshare.operations.jobs.attempts import start_ready
 from polyshare.operations.jobs.cancel import stop_runs
-from polyshare.web.function import Function
+from polyshare.web.function import EventFunction
 
 
 def ready(ports: Ports, event: Event) -> None:
@@ -15,5 +15,5 @@ def ready(ports: Ports, event: Event) -> None:
         start_ready(ports, event.assets)
 
 
-function = Function("run_job", on_event=ready)
+function = EventFunction("run_job", on_event=ready)
 run_job = function.serve

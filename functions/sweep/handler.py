@@ -6,7 +6,7 @@ from polyshare.operations.inbox.drops import forward
 from polyshare.operations.recovery.sweep import send_again
 from polyshare.operations.recovery.sweep import sweep as run
 from polyshare.store.notifications import keys
-from polyshare.web.function import Function
+from polyshare.web.function import TimerFunction
 
 
 def due(ports: Ports, event: Event) -> None:
@@ -19,5 +19,5 @@ def due(ports: Ports, event: Event) -> None:
         run(ports)
 
 
-function = Function("sweep", on_event=due, timed=True)
+function = TimerFunction("sweep", on_event=due)
 sweep = function.serve

@@ -6,7 +6,7 @@ from polyshare.events import Event
 from polyshare.operations.governance import conformance
 from polyshare.operations.registration.translations import translate as register_translation
 from polyshare.operations.registration.translations import translate_trained
-from polyshare.web.function import Function
+from polyshare.web.function import EventFunction
 from polyshare.web.query import CursorQuery
 from polyshare.web.route import Answer, Call, Route
 
@@ -34,13 +34,13 @@ def trained(ports: Ports, event: Event) -> None:
         translate_trained(ports, asset)
 
 
-function = Function(
+function = EventFunction(
     "translate",
-    [
+    on_event=trained,
+    routes=[
         Route("POST", "/", post, {200: api.Registered, 201: api.Registered}, body=api.Translate),
         Route("POST", "/{ref}/conformance", conform, {200: api.Conformance, 201: api.Conformance}, body=api.Conform),
         Route("GET", "/{ref}/conformance", conformances, {200: api.Conformances}, auth="anyone", query=CursorQuery),
     ],
-    on_event=trained,
 )
 translate = function.serve

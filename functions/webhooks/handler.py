@@ -4,7 +4,7 @@ from polyshare import api
 from polyshare.context import Ports
 from polyshare.events import Event
 from polyshare.operations.webhooks import delivery, subscriptions
-from polyshare.web.function import Function
+from polyshare.web.function import EventFunction
 from polyshare.web.route import Answer, Call, Route
 
 
@@ -33,14 +33,14 @@ def due(ports: Ports, event: Event) -> None:
     delivery.send_due(ports)
 
 
-function = Function(
+function = EventFunction(
     "webhooks",
-    [
+    on_event=due,
+    routes=[
         Route("POST", "/", add, {201: api.Webhook}, body=api.AddWebhook),
         Route("GET", "/", listed, {200: api.Webhooks}),
         Route("POST", "/{webhook}/test", send_test, {200: api.WebhookTest}),
         Route("POST", "/{webhook}/remove", remove, {200: api.Webhooks}),
     ],
-    on_event=due,
 )
 webhooks = function.serve

@@ -4,61 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from functools import partial
 from urllib.parse import parse_qs
 
 import msgspec
 from starlette.requests import Request
 
-from polyshare.context import Ports
-from polyshare.disk.private_files import read_secret
-from polyshare.domain.assets import Caller
-from polyshare.errors import (
-    Forbidden,
-    Invalid,
-    TooLarge,
-    Unauthenticated,
-)
-from polyshare.operations.governance import tokens
-from polyshare.operations.pages import sessions
-from polyshare.web.access.auth import is_secret
-from polyshare.web.threads import in_thread
+from polyshare.errors import Invalid, TooLarge
 
 LARGEST_BODY = 32 * 1024 * 1024  # bytes: enough for a manifest of 100,000 files
 LARGEST_ANONYMOUS = 1024 * 1024  # bytes, for callers without a token
+_MOST_FIELDS = 1000  # of a form
 _PREFIX = r"(/[a-zA-Z0-9._~@-]+)*"
 _ADDRESS = re.compile(rf"(?P<scheme>https?)://(?P<host>[a-z0-9.-]+(:[0-9]+)?)(?P<root>{_PREFIX})")
 _JSON = re.compile(r"application/([a-z0-9.+-]+\+)?json")
-
-
-def check_site(method: str, headers: Mapping[str, str]) -> None:
-    """Prevent cross-site request forgery: browsers add HTTP Basic credentials also to requests from other sites.
-
-    Browsers send Sec-Fetch-Site to HTTPS and localhost, and Origin everywhere; other clients send neither.
-    """
-    site, origin = headers.get("sec-fetch-site"), headers.get("origin")
-    own = site in ("same-origin", "none") if site else origin is None or origin.endswith(f"://{headers.get('host')}")
-    if method not in ("GET", "HEAD", "OPTIONS") and not own:
-        raise Forbidden("this request comes from another web site: send it from a page of this registry")
-
-
-def caller_of(ports: Ports, authorization: str | None, now: float) -> Caller:
-    """The caller with this Authorization header. Raises Unauthenticated."""
-    _, _, token = (authorization or "").partition(f"Bearer {tokens.PREFIX}")
-    if token:
-        return tokens.caller_of(ports, tokens.PREFIX + token)
-    return ports.authenticator.caller(authorization, now, partial(tokens.follow_creator, ports))
-
-
-async def session_of(ports: Ports, cookie: str) -> str | None:
-    """The Authorization header that a session's cookie stands for. Cookies of earlier releases have the token."""
-    token = await in_thread(partial(sessions.token_of, ports, cookie)) if cookie.startswith(sessions.PREFIX) else cookie
-    return f"Bearer {token}" if token else None
-
-
-def check_platform(ports: Ports, authorization: str | None) -> None:
-    if not is_secret(authorization, read_secret(ports.settings.event_token_file, "event_token_file")):
-        raise Unauthenticated("events need the platform's event token")
 
 
 async def read_body(request: Request, limit: int) -> bytes:
@@ -74,18 +32,27 @@ async def read_body(request: Request, limit: int) -> bytes:
     return b"".join(chunks)
 
 
-def as_json(body: bytes, headers: Mapping[str, str], *, forms: bool) -> bytes:
-    """A JSON body, or with `forms` also a form's fields as JSON. Raises Invalid, TooLarge."""
-    media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
-    if forms and media_type == "application/x-www-form-urlencoded":
-        try:
-            fields = parse_qs(body.decode("utf-8", "replace"), keep_blank_values=True, max_num_fields=1000)
-        except ValueError as error:
-            raise TooLarge("the form has more than 1000 fields: send JSON, or several requests") from error
-        return msgspec.json.encode({name: v[0] if len(v) == 1 else v for name, v in fields.items()})
+def json_body(body: bytes, headers: Mapping[str, str]) -> bytes:
+    """The body, if it is empty or declared as JSON. Raises Invalid."""
+    media_type = _media_type(headers)
     if (body or media_type) and not _JSON.fullmatch(media_type):
         raise Invalid(f"the body must be JSON: send content-type application/json, not {media_type[:100]!r}")
     return body
+
+
+def json_or_form_body(body: bytes, headers: Mapping[str, str]) -> bytes:
+    """A JSON body, or a form's fields as JSON, in which a repeated field is a list. Raises Invalid, TooLarge."""
+    if _media_type(headers) != "application/x-www-form-urlencoded":
+        return json_body(body, headers)
+    try:
+        fields = parse_qs(body.decode("utf-8", "replace"), keep_blank_values=True, max_num_fields=_MOST_FIELDS)
+    except ValueError as error:
+        raise TooLarge(f"the form has more than {_MOST_FIELDS} fields: send JSON, or several requests") from error
+    return msgspec.json.encode({name: values[0] if len(values) == 1 else values for name, values in fields.items()})
+
+
+def _media_type(headers: Mapping[str, str]) -> str:
+    return headers.get("content-type", "").partition(";")[0].strip().lower()
 
 
 def route_path(request: Request) -> str:

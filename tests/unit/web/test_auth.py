@@ -19,7 +19,7 @@ from joserfc.jwk import ECKey, KeySet, RSAKey
 from polyshare.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 from polyshare.web.access.auth import AUDIENCE, Authenticator, Issuer
-from polyshare.web.request import caller_of
+from polyshare.web.access.callers import caller_of
 from tests.support.http_world import ISSUER, HttpWorld
 from tests.support.world import ALICE
 

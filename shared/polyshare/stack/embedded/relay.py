@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from starlette.requests import Request
 from starlette.routing import Route as Mounted
 
-from polyshare.web.function import Function
+from polyshare.domain.assets import Caller
+from polyshare.web.function import ApiFunction
 from polyshare.web.route import Answer, Call, Route
 
 PATH = "/ledger"
@@ -16,8 +18,12 @@ def read(call: Call) -> Answer:
     return Answer(200, call.ports.ledger().forward(call.body))
 
 
-# Not limited, because clients of JSON-RPC repeat no request after a 429.
-function = Function("ledger", [Route("POST", PATH, read, {200: None}, body=Any, auth="anyone")], limited=False)
+class _UnlimitedFunction(ApiFunction):
+    def limit(self, request: Request, caller: Caller) -> None:
+        """There is no limit, because clients of JSON-RPC repeat no request after a 429."""
+
+
+function = _UnlimitedFunction("ledger", [Route("POST", PATH, read, {200: None}, body=Any, auth="anyone")])
 
 
 def relay_routes() -> list[Mounted]:

@@ -11,7 +11,7 @@ from polyshare.context import Ports
 from polyshare.errors import Unauthenticated
 from polyshare.settings import function_url
 from polyshare.web.access.auth import Authenticator, Issuer, bearer_of_basic
-from polyshare.web.request import check_platform
+from polyshare.web.access.callers import check_platform
 
 
 def check_notifier(ports: Ports, headers: Mapping[str, str]) -> None:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import re
-from urllib.parse import parse_qs, urlencode
+from collections.abc import Mapping
 
 from starlette.requests import Request
 from starlette.responses import Response
 
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.operations.hub import repositories
-from polyshare.web.function import Function
-from polyshare.web.function.request_log import RequestLog
+from polyshare.web.function import ApiFunction
+from polyshare.web.function.routing import Found
 from polyshare.web.hub.protocol import as_header
 from polyshare.web.problems import problem
+from polyshare.web.query import Query, read_query
+from polyshare.web.request import json_or_form_body
 from polyshare.web.route import Route
 
 _REPOSITORY = "/api/(models|datasets)/[^/]+/[^/]+/"
@@ -49,8 +51,10 @@ _CODES = {
 }
 
 
-class HubFunction(Function):
-    def find(self, path: str, method: str = "") -> tuple[dict[str, Route], dict[str, str]]:
+class HubFunction(ApiFunction):
+    """A function for the clients of the Hugging Face Hub."""
+
+    def find(self, path: str, method: str = "") -> Found:
         for pattern, advice in _UNSUPPORTED.items():
             if re.fullmatch(pattern, path):
                 raise Invalid(f"polyshare does not support this call: {advice}")
@@ -61,22 +65,25 @@ class HubFunction(Function):
                 raise NotFound("a repository's name is ORG/NAME: add the organisation") from error
             raise _NoRoute(f"polyshare does not support {path[:200]}: see polyshare --help") from error
 
-    async def _answer(self, request: Request, path: str, log: RequestLog) -> Response:
-        # Clients repeat a parameter for each item of a list.
-        lists = parse_qs(request.scope["query_string"].decode("latin-1"), keep_blank_values=True)
-        request.scope["query_string"] = urlencode({name: ",".join(items) for name, items in lists.items()}).encode()
-        try:
-            return await super()._answer(request, path, log)
-        except PolyshareError as error:
-            if error.status >= 500:
-                error.fields.setdefault("error", error.message)
-                raise
-            log.problem = {"problem": error.message[:500]}
-            error.fields["error"] = error.message
-            headers = {"x-error-message": as_header(error.message)}  # an answer to HEAD has no body
-            if isinstance(error, NotFound) and not isinstance(error, _NoRoute):
-                headers["x-error-code"] = next(code for kind, code in _CODES.items() if isinstance(error, kind))
-            return problem(error, headers)
+    def query(self, request: Request, route: Route) -> Query:
+        """Clients repeat a parameter for each item of a list. The items are joined with commas."""
+        lists: dict[str, list[str]] = {}
+        for name, item in request.query_params.multi_items():
+            lists.setdefault(name, []).append(item)
+        return read_query(route.query, ((name, ",".join(items)) for name, items in lists.items()))
+
+    def as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
+        return json_or_form_body(body, headers)
+
+    def refuse(self, request: Request, error: PolyshareError) -> Response:
+        if error.status >= 500:
+            error.fields.setdefault("error", error.message)
+            return problem(error)
+        error.fields["error"] = error.message
+        headers = {"x-error-message": as_header(error.message)}  # an answer to HEAD has no body
+        if isinstance(error, NotFound) and not isinstance(error, _NoRoute):
+            headers["x-error-code"] = next(code for kind, code in _CODES.items() if isinstance(error, kind))
+        return problem(error, headers)
 
 
 class _NoRoute(NotFound):

@@ -6,9 +6,9 @@ from polyshare import api
 from polyshare.errors import Unauthenticated
 from polyshare.operations.pages import sessions, sign_in
 from polyshare.web import pages
+from polyshare.web.access.callers import caller_of
 from polyshare.web.pages import Page, Redirect, oidc
 from polyshare.web.query import Query
-from polyshare.web.request import caller_of
 from polyshare.web.route import Answer, Call
 
 

@@ -1,0 +1,45 @@
+"""Finds out who sent a request: a user, the platform, or another web site."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+
+from polyshare.context import Ports
+from polyshare.disk.private_files import read_secret
+from polyshare.domain.assets import Caller
+from polyshare.errors import (
+    Forbidden,
+    Unauthenticated,
+)
+from polyshare.operations.governance import tokens
+from polyshare.web.access.auth import is_secret
+
+
+def caller_of(ports: Ports, authorization: str | None, now: float) -> Caller:
+    """The caller with this Authorization header. Raises Unauthenticated."""
+    _, _, token = (authorization or "").partition(f"Bearer {tokens.PREFIX}")
+    if token:
+        return tokens.caller_of(ports, tokens.PREFIX + token)
+    return ports.authenticator.caller(authorization, now, partial(tokens.follow_creator, ports))
+
+
+def check_platform(ports: Ports, authorization: str | None) -> None:
+    if not is_secret(authorization, read_secret(ports.settings.event_token_file, "event_token_file")):
+        raise Unauthenticated("events need the platform's event token")
+
+
+def check_site(method: str, headers: Mapping[str, str]) -> None:
+    """Prevent cross-site request forgery: browsers add HTTP Basic credentials also to requests from other sites.
+
+    Browsers send Sec-Fetch-Site to HTTPS and localhost, and Origin everywhere; other clients send neither.
+    """
+    if method not in ("GET", "HEAD", "OPTIONS") and _is_from_another_site(headers):
+        raise Forbidden("this request comes from another web site: send it from a page of this registry")
+
+
+def _is_from_another_site(headers: Mapping[str, str]) -> bool:
+    if site := headers.get("sec-fetch-site"):
+        return site not in ("same-origin", "none")
+    origin = headers.get("origin")
+    return origin is not None and not origin.endswith(f"://{headers.get('host')}")

@@ -1,0 +1,189 @@
+"""A function that takes each request to the handler of its route, and answers with JSON or bytes."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import Response, StreamingResponse
+
+from polyshare import api
+from polyshare.context import Ports
+from polyshare.domain.assets import ANONYMOUS, Caller
+from polyshare.errors import Invalid, NotAllowed, NotFound
+from polyshare.telemetry import logs
+from polyshare.web import reference
+from polyshare.web.access.callers import caller_of
+from polyshare.web.access.notifiers import check_notifier
+from polyshare.web.access.rate_limits import NoToken, limit_failed_sign_ins, limit_requests
+from polyshare.web.files.form import is_form
+from polyshare.web.files.streams import streamed
+from polyshare.web.function.core import Function, ports_of, send_events
+from polyshare.web.function.request_log import RequestLog
+from polyshare.web.function.routing import Found, Router
+from polyshare.web.problems import problem
+from polyshare.web.query import Query, read_query
+from polyshare.web.request import (
+    LARGEST_ANONYMOUS,
+    LARGEST_BODY,
+    idempotency_key,
+    json_body,
+    read_body,
+)
+from polyshare.web.route import Answer, Call, Content, Route
+from polyshare.web.threads import in_thread
+
+
+class ApiFunction(Function):
+    """A function with routes, whose callers send bearer tokens and JSON.
+
+    Each public method is one step of a request. Other kinds of function replace the steps in which they differ.
+    """
+
+    def __init__(self, name: str, routes: Sequence[Route], needs: Sequence[str] = ()) -> None:
+        super().__init__(name, needs)
+        self.routes = routes
+        self._router = Router(routes)
+
+    async def answer(self, request: Request, path: str, headers: Mapping[str, str], log: RequestLog) -> Response:
+        method = "GET" if request.method == "HEAD" else request.method
+        if (method, path) == ("GET", "/openapi.json"):
+            return _json(200, reference.served(ports_of(request).settings))
+        routes, parameters = self.find(path, method)
+        if method not in routes:
+            return self.answer_other_method(method, path, headers, set(routes))
+        route = routes[method]
+        log.route = route.path
+        log.add_parameters(parameters)
+        ports = ports_of(request)
+        with limit_failed_sign_ins(ports, request, route):
+            call = await self._read_call(route, request, headers, parameters)
+            answer = await self._run_handler(route, request, call)
+        if isinstance(answer.body, api.Registered | api.Uploading):
+            logs.add(asset=answer.body.id)
+        if route.method != "GET":
+            await send_events(ports)
+        return await self.render(request, answer)
+
+    def find(self, path: str, method: str = "") -> Found:
+        """The routes of a path by method, and its path parameters. Raises Invalid or NotFound."""
+        if "%00" in path:  # PostgreSQL refuses it
+            raise Invalid("the path contains a NUL character")
+        found = self._router.find(path, method)
+        if found is None:
+            raise NotFound(f"{self.name} has no {path[:200]}")
+        return found
+
+    def answer_other_method(self, method: str, path: str, headers: Mapping[str, str], methods: set[str]) -> Response:
+        """Answer OPTIONS, or refuse a method that is not among the `methods` of the path."""
+        allowed = {*methods, "OPTIONS"}
+        if "GET" in allowed:
+            allowed.add("HEAD")
+        allow = ", ".join(sorted(allowed))
+        if method == "OPTIONS":
+            return Response(status_code=204, headers={"allow": allow})
+        return problem(NotAllowed(f"{method} is not allowed here; allowed: {allow}"), {"allow": allow})
+
+    async def authorization(self, request: Request, headers: Mapping[str, str]) -> str | None:
+        """The credentials of a request, as the value of an Authorization header."""
+        return headers.get("authorization")
+
+    def limit(self, request: Request, caller: Caller) -> None:
+        """Count the request of a user or an anonymous caller. Raises TooManyRequests."""
+        limit_requests(ports_of(request), request, caller)
+
+    def query(self, request: Request, route: Route) -> Query:
+        """The parsed query string. Raises Invalid."""
+        return read_query(route.query, request.query_params.multi_items())
+
+    def as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
+        """The body of a request as JSON. Raises Invalid."""
+        return json_body(body, headers)
+
+    async def render(self, request: Request, answer: Answer) -> Response:
+        """The response for the answer of a handler."""
+        if isinstance(answer.body, Content):
+            return await _stream(answer.status, answer.body, head=request.method == "HEAD")
+        if answer.body is None:
+            return Response(status_code=answer.status)
+        return _json(answer.status, answer.body)
+
+    async def _read_call(
+        self, route: Route, request: Request, headers: Mapping[str, str], parameters: Mapping[str, str]
+    ) -> Call:
+        """Authenticate the caller, and read all of the request except its body."""
+        ports = ports_of(request)
+        authorization = await self.authorization(request, headers)
+        caller, token = ANONYMOUS, ""
+        if route.auth == "job":
+            token = (authorization or "").removeprefix("Bearer ")
+        elif route.auth == "platform":
+            await in_thread(partial(check_notifier, ports, headers))
+        else:
+            caller = await _authenticate(ports, authorization)
+            self.limit(request, caller)
+            if route.auth == "user" and not caller.subject:
+                raise NoToken("this needs a token: run polyshare login")
+        request.state.caller = caller
+        return Call(
+            ports=ports,
+            caller=caller,
+            path=parameters,
+            query=self.query(request, route),
+            body=None,
+            token=token,
+            idempotency_key=idempotency_key(headers),
+            authorization=authorization or "",
+            headers=headers,
+        )
+
+    async def _run_handler(self, route: Route, request: Request, call: Call) -> Answer:
+        """Run the route's access check, and then its handler with the body."""
+        if route.admit is not None:
+            await in_thread(partial(route.admit, call))
+        answer: Answer
+        if route.file and (route.body is None or is_form(call.headers)):
+            answer = await streamed(request, lambda stream: route.handler(replace(call, stream=stream)))
+        elif route.body is not None:
+            is_known = call.caller.subject or call.token
+            body = await read_body(request, LARGEST_BODY if is_known else LARGEST_ANONYMOUS)
+            decoded = api.decode(self.as_json(body, call.headers), route.body)
+            answer = await in_thread(partial(route.handler, replace(call, body=decoded)))
+        elif inspect.iscoroutinefunction(route.handler):
+            answer = await route.handler(call)
+        else:
+            answer = await in_thread(partial(route.handler, call))
+        return answer
+
+
+async def _authenticate(ports: Ports, authorization: str | None) -> Caller:
+    """Raises Unauthenticated. Only a token that is not cached needs a thread."""
+    now = ports.clock.now()
+    caller = ports.authenticator.known(authorization, now)
+    if caller is None:
+        caller = await in_thread(partial(caller_of, ports, authorization, now))
+    return caller
+
+
+def _json(status: int, value: object) -> Response:
+    return Response(msgspec.json.encode(value), status, media_type="application/json")
+
+
+async def _stream(status: int, content: Content, *, head: bool) -> Response:
+    """Stream a body. The first piece is read before the response starts, so that a store failure can become a 503."""
+    headers = {**content.headers, "content-length": str(content.size)}
+    if head:
+        return Response(status_code=status, headers=headers, media_type=content.media_type)
+    first = await in_thread(lambda: next(content.pieces, b""))
+
+    async def pieces() -> AsyncIterator[bytes]:
+        piece = first
+        while piece:
+            yield piece
+            piece = await in_thread(lambda: next(content.pieces, b""))
+
+    return StreamingResponse(pieces(), status, headers, content.media_type)

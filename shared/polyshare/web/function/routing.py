@@ -1,0 +1,66 @@
+"""Finds the routes of a path."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from enum import IntEnum
+from typing import NamedTuple
+from urllib.parse import unquote
+
+from starlette.routing import compile_path
+
+from polyshare.web.route import Route
+
+_ONE_SEGMENT = "(?P<ref>[^/]+)"
+_TWO_SEGMENTS = "(?P<ref>(?![0-9a-f-]{36}/|0x[0-9a-f]{40}/)[a-z0-9._-]+/[^/]+)"  # org/name; no UUID or address
+
+
+class Found(NamedTuple):
+    """The routes of a path by method, and its path parameters."""
+
+    routes: dict[str, Route]
+    parameters: dict[str, str]
+
+
+class _Rank(IntEnum):
+    """The order in which patterns are tried."""
+
+    WITHOUT_REF = 0
+    REF_OF_TWO_SEGMENTS = 1
+    REF_OF_ONE_SEGMENT = 2
+
+
+class _Pattern(NamedTuple):
+    rank: _Rank
+    regex: re.Pattern[str]
+    routes: dict[str, Route]
+
+
+class Router:
+    """Matches paths by their `_Rank`. Within a rank, the path with the fewest parameters comes first."""
+
+    def __init__(self, routes: Sequence[Route]) -> None:
+        by_path: dict[str, dict[str, Route]] = {}
+        for route in routes:
+            by_path.setdefault(route.path, {})[route.method] = route
+        patterns = []
+        for path in sorted(by_path, key=lambda path: path.count("{")):
+            regex = compile_path(path)[0]
+            if "{ref}" in path:
+                longer = re.compile(regex.pattern.replace(_ONE_SEGMENT, _TWO_SEGMENTS))
+                patterns.append(_Pattern(_Rank.REF_OF_TWO_SEGMENTS, longer, by_path[path]))
+                patterns.append(_Pattern(_Rank.REF_OF_ONE_SEGMENT, regex, by_path[path]))
+            else:
+                patterns.append(_Pattern(_Rank.WITHOUT_REF, regex, by_path[path]))
+        self._patterns = sorted(patterns, key=lambda pattern: pattern.rank)
+
+    def find(self, path: str, method: str) -> Found | None:
+        matches = [(pattern, match) for pattern in self._patterns if (match := pattern.regex.match(path))]
+        if not matches:
+            return None
+        pattern, match = matches[0]
+        if pattern.rank == _Rank.REF_OF_TWO_SEGMENTS:
+            # In /a/share, the second segment may be an action instead of a name. The method decides.
+            pattern, match = next((one for one in matches if method in one[0].routes), matches[0])
+        return Found(pattern.routes, {name: unquote(value) for name, value in match.groupdict().items()})
