@@ -78,18 +78,20 @@ def build(settings: Settings) -> Ports:
         runner=cache(lambda: _runner(settings)),
         ledger=cache(lambda: _ledger(settings)),
         inbox_credentials=lambda organisation: _inbox_credentials(settings, organisation),
-        wake=relay.wake if settings.background else lambda: None,
-        detach=_detach if settings.background else lambda work: work(),
         gather=gather,
         free_bytes=lambda: free_bytes(settings.s3_folder) if settings.s3_folder else None,
         count_request=RequestCounter().count,
         telemetry=telemetry,
         ending=is_ending,
         close=close,
-        job_store=cache(lambda: open_store(replace(settings, s3_public_endpoint="")))
-        if settings.s3_public_endpoint
-        else None,
     )
+    if settings.background:
+        built = replace(built, wake=relay.wake, detach=_detach)
+    if settings.s3_public_endpoint:
+        job_store = cache(lambda: open_store(replace(settings, s3_public_endpoint="")))
+        built = replace(built, job_store=job_store)
+        if not settings.inbox_url:
+            built = replace(built, job_inbox=lambda: _inbox(settings, job_store))
     relay.ports = built
     return built
 

@@ -9,17 +9,28 @@ from concurrent.futures import Executor, ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from polyshare.ports import Bus, Clock, Inbox, Ledger, Random, Store, SystemClock, SystemRandom, resolve
+from polyshare.api import InboxCredentials
+from polyshare.ports import (
+    Authenticator,
+    Bus,
+    Catalogue,
+    Clock,
+    Inbox,
+    Ledger,
+    Random,
+    Store,
+    SystemClock,
+    SystemRandom,
+    resolve,
+)
 from polyshare.settings import Settings
 from polyshare.telemetry.opentelemetry import Telemetry
 
 if TYPE_CHECKING:
-    from polyshare.api import InboxCredentials
-    from polyshare.catalogue import Catalogue
     from polyshare.jobs.job import Runner
-    from polyshare.web.access.auth import Authenticator
 
 _THREADS = 8
+_UUID_VERSION, _UUID_VARIANT = 7, 0b10
 
 
 @dataclass(frozen=True)
@@ -49,22 +60,28 @@ class Ports:
     telemetry: Telemetry = field(default_factory=Telemetry)
     ending: Callable[[], bool] = lambda: False  # whether this process is shutting down: start no long work
     close: Callable[[], None] = lambda: None  # flush and close, after the last operation
-    job_store: Callable[[], Store] | None = None  # signs URLs for jobs, if these reach the store at another address
+    # These sign URLs for jobs, if jobs reach the store at another address than users do.
+    job_store: Callable[[], Store] | None = None
+    job_inbox: Callable[[], Inbox] | None = None
 
     @property
     def for_jobs(self) -> Ports:
         """The ports of operations whose answers go to jobs."""
-        if self.job_store is None:
-            return self
-        from polyshare.store.inbox import StoreInbox
-
-        store = self.job_store
-        inbox = self.inbox if self.settings.inbox_url else lambda: StoreInbox(store())
-        return replace(self, store=store, inbox=inbox)
+        return replace(self, store=self.job_store or self.store, inbox=self.job_inbox or self.inbox)
 
     def new_id(self) -> str:
         """A UUID of version 7 (RFC 9562): ordered by time, which keeps indexes compact."""
-        milliseconds = int(self.clock.now() * 1000) & (1 << 48) - 1
-        low = int.from_bytes(self.random.bytes(10), "big")
-        value = milliseconds << 80 | 0x7 << 76 | (low >> 64 & 0xFFF) << 64 | 0b10 << 62 | low & (1 << 62) - 1
+        milliseconds = int(self.clock.now() * 1000)
+        random = self.random.bytes(10)
+        fields = (  # each with its width in bits
+            (milliseconds, 48),
+            (_UUID_VERSION, 4),
+            (int.from_bytes(random[:2], "big"), 12),
+            (_UUID_VARIANT, 2),
+            (int.from_bytes(random[2:], "big"), 62),
+        )
+        value = 0
+        for number, width in fields:
+            lowest_bits = number % 2**width
+            value = (value << width) | lowest_bits
         return str(uuid.UUID(int=value))

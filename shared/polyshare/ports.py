@@ -6,14 +6,17 @@ import enum
 import os
 import socket
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    import sqlalchemy as sa
+
     from polyshare.api import LedgerProof
+    from polyshare.domain.assets import Caller, Login
     from polyshare.events import Event
-    from polyshare.jobs.job import Runner as Runner
 
 
 LARGEST_DOCUMENT = 256 * 1024 * 1024  # bytes; documents are read into memory
@@ -142,6 +145,37 @@ class Inbox(Protocol):
         ...
 
     def sign_get(self, key: str, *, seconds: int, if_match: str | None = None) -> Signed: ...
+
+
+class Catalogue(Protocol):
+    """Transactions on the registry's database. `polyshare.catalogue.Catalogue` explains their isolation."""
+
+    @property
+    def dialect(self) -> str:
+        """The name of the database system in SQLAlchemy."""
+        ...
+
+    def reading(self) -> AbstractContextManager[sa.Connection]:
+        """A read-only transaction on a consistent snapshot."""
+        ...
+
+    def transaction(self, *, flushed: bool = True) -> AbstractContextManager[sa.Connection]:
+        """A transaction that writes. Unless it is `flushed`, a power failure can undo it."""
+        ...
+
+    def close(self) -> None: ...
+
+
+class Authenticator(Protocol):
+    """Finds the caller of a request by its Authorization header. Without one, the caller is anonymous."""
+
+    def caller(self, authorization: str | None, now: float, on_login: Callable[[Login], None] = ...) -> Caller:
+        """Verify a token, and call `on_login` if it is valid and not cached. Raises Unauthenticated."""
+        ...
+
+    def known(self, authorization: str | None, now: float) -> Caller | None:
+        """The caller if that takes no waiting; None if the token must be verified first."""
+        ...
 
 
 class Clock(Protocol):

@@ -5,6 +5,6 @@ hosts, and work without JavaScript.
 """
 
 from polyshare.web.pages.answers import File, Page, Redirect, path_of
-from polyshare.web.pages.visitors import COOKIE, SECRET, check_publisher, cookie, wants_json
+from polyshare.web.pages.visitors import COOKIE, SIGN_IN_COOKIE, check_publisher, cookie, wants_json
 
-__all__ = ["COOKIE", "SECRET", "File", "Page", "Redirect", "check_publisher", "cookie", "path_of", "wants_json"]
+__all__ = ["COOKIE", "SIGN_IN_COOKIE", "File", "Page", "Redirect", "check_publisher", "cookie", "path_of", "wants_json"]

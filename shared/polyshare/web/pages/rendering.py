@@ -13,7 +13,7 @@ from polyshare.domain.assets import ANONYMOUS
 from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.web.pages import formats
 from polyshare.web.pages.answers import File, Page, Redirect
-from polyshare.web.pages.visitors import COOKIE, SECRET, publishes, wants_json
+from polyshare.web.pages.visitors import COOKIE, SIGN_IN_COOKIE, publishes, wants_json
 
 _SIGN_IN_SECONDS = 600
 
@@ -56,7 +56,7 @@ def _redirect(request: Request, redirect: Redirect) -> Response:
         target = _root(request) + target
     response = Response(status_code=303, headers={"location": target})
     if redirect.secret is not None:
-        _set_cookie(request, response, SECRET, redirect.secret, _SIGN_IN_SECONDS)
+        _set_cookie(request, response, SIGN_IN_COOKIE, redirect.secret, _SIGN_IN_SECONDS)
     if redirect.session is not None:
         _set_cookie(request, response, COOKIE, redirect.session, None)
     return response

@@ -10,7 +10,7 @@ from polyshare.domain.assets import Caller, Role
 from polyshare.errors import Forbidden
 
 COOKIE = "polyshare"  # has the key of a session
-SECRET = "polyshare-sign-in"  # has the secret of a sign-in that is in progress at the issuer
+SIGN_IN_COOKIE = "polyshare-sign-in"  # has the secret of a sign-in that is in progress at the issuer
 
 
 def cookie(headers: Mapping[str, str], name: str) -> str:

@@ -75,7 +75,7 @@ def signed_in(call: Call) -> Answer:
     query: SignedInQuery = call.query
     if query.code is None:
         raise Unauthenticated(f"the issuer refused this sign-in: {query.error_description}")
-    secret = pages.cookie(call.headers, pages.SECRET)
+    secret = pages.cookie(call.headers, pages.SIGN_IN_COOKIE)
     grant = oidc.finish(call.ports.settings, secret, query.state, query.code)
     return Answer(303, Redirect("/", session=sessions.begin(call.ports, grant), secret=""))
 
