@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -33,9 +33,13 @@ from polyshare.operations.registration.declare import (
     usable_parent,
 )
 from polyshare.operations.registration.environments import check_published
+from polyshare.operations.registration.frameworks import detect_stored
 from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, is_offered, readable
+from polyshare.pickles import versions
 from polyshare.telemetry.tracing import continue_trace
+from polyshare.translation.options import REDUCED, Options
+from polyshare.translation.translators import GATE, Translator, named
 
 _DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_loss")  # fields of a request
 
@@ -46,100 +50,39 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     A failed translation is repeated. Raises NotFound, Conflict if the model is not trained yet or a cluster lacks the
     translator's image, and Invalid if no translator supports its framework or the opset, or `file` is no model.
     """
-    from polyshare.pickles import versions
-    from polyshare.sandbox.environment import resolve
-    from polyshare.translation.options import REDUCED, Options
-    from polyshare.translation.translators import GATE, named
-
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        model = usable_parent(connection, caller, body.model, None, now, body.allow_revoked)
-        if model.kind not in (Kind.MODEL, Kind.IMPORTED_MODEL):
-            raise Invalid(f"{body.model} is a {model.kind.noun}: only models are translated")
-        if model.kind == Kind.MODEL and model.state != State.TRAINED:
-            raise Conflict(f"{body.model} is {model.state}: it can be translated when it is trained")
-        if body.example is not None:
-            dataset: Asset | None = usable_parent(
-                connection, caller, body.example, Kind.DATASET, now, body.allow_revoked
-            )
-        else:
-            dataset = find_asset(
-                connection,
-                sa.select(assets)
-                .join(parents, parents.c.parent == assets.c.id)
-                .where(parents.c.asset == model.id, assets.c.kind == Kind.DATASET, parents.c.role != PACKAGES)
-                .where(assets.c.erased.is_(None), readable(caller, now))
-                .order_by(parents.c.role != "test", parents.c.position),
-            )  # its rows are inputs of the comparison, if the caller has read access
+        model = _model(connection, caller, body, now)
+        dataset = _dataset(connection, caller, body, model, now)
     Options(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
     if body.dtype in REDUCED and dataset is None:
         raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
-    translator = named(_framework(ports, model, body.file))
-    if body.opset is not None and body.opset > translator.opset:
-        raise Invalid(
-            f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
-        )
+    translator = _translator(ports, model, body)
+
+    inputs = {"model": model}
+    if dataset is not None:
+        inputs["dataset"] = dataset
     with ports.catalogue.reading() as connection:
         packages = body.packages
         if packages is None and translator.environment in versions.TRANSLATORS:
-            trained_with = sa.select(assets.c.id).join(parents, parents.c.parent == assets.c.id)
-            trained_with = trained_with.where(parents.c.asset == model.id, parents.c.role == PACKAGES)
-            packages = connection.scalar(trained_with.where(assets.c.erased.is_(None), readable(caller, now)))
-        inputs = {"model": model, **({"dataset": dataset} if dataset else {})}
+            packages = _packages_of_training(connection, caller, model, now)
         if packages is not None:
             inputs[PACKAGES] = usable_parent(connection, caller, packages, Kind.DATASET, now, body.allow_revoked)
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
-    environment, opset = resolve(translator.environment), body.opset or translator.opset
-    request: dict[str, Any] = {
-        "schema": "polyshare/translation/1",
-        "environment": environment,
-        "gate": resolve(GATE),
-        "opset": opset,
-        **({"dtype": body.dtype} if body.dtype else {}),
-        **({"file": body.file} if body.file else {}),
-        **({"max_loss": body.max_loss} if body.max_loss is not None else {}),
-        **({"example": True} if body.example is not None else {}),
-        "inputs": {role: commitment_of(one) for role, one in inputs.items()},
-        "limits": limits,
-        "allow_revoked": body.allow_revoked,
-    }
+    request = _request(body, translator, inputs, limits)
+
     with ports.catalogue.reading() as connection:
-        others = connection.execute(
-            sa.select(assets, readable(caller, now).label("readable"))
-            .join(parents, parents.c.asset == assets.c.id)
-            .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION)
-        ).all()
+        earlier = _translations_of(connection, caller, model, now)
         is_publisher = (caller.role(model.organisation) or 0) >= Role.PUBLISHER
         partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
-    for other in others:
-        is_usable = other.readable and other.state != State.FAILED and not other.erased and not other.revoked
-        if is_usable and is_offered(other.fields, caller) and _includes(other.request or {}, request):
+    for other in earlier:
+        if _is_usable(other, caller) and _includes(other.request or {}, request):
             return progress(ports, other.id), False
     if partner is None:
         organisation_of(caller, model.organisation)
-    check_published(ports.settings, environment)
+    check_published(ports.settings, request["environment"])
     check_published(ports.settings, request["gate"])
-    linked = [(one.id, role) for role, one in inputs.items()]
-    choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked]).encode()).hexdigest()
-    registration = Registration(organisation=model.organisation)
-    declaration = Declaration(
-        Kind.TRANSLATION,
-        registration,
-        Manifest(()),
-        linked,
-        request,
-        job=Action.TRANSLATE,
-        fields={
-            "format": "onnx",
-            "opset": opset,
-            "environment": environment,
-            **({"reduced_to": body.dtype} if body.dtype in REDUCED else {}),
-            **({PARTNER: partner} if partner else {}),
-        },
-        # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
-        once=f"translate:{model.id}:{choices}:{len(others)}",
-    )
-    return declare(ports, caller, declaration, None), True
+    return declare(ports, caller, _declaration(request, inputs, partner, len(earlier)), None), True
 
 
 def translate_trained(ports: Ports, asset: str) -> None:
@@ -175,6 +118,119 @@ def was_translated(connection: sa.Connection, model: str) -> bool:
     return first is not None or _has_translation_stage(connection, model)
 
 
+def _model(connection: sa.Connection, caller: Caller, body: Translate, now: float) -> Asset:
+    """The model to translate. Raises Invalid for another kind of asset, and Conflict if it is not trained."""
+    model = usable_parent(connection, caller, body.model, None, now, body.allow_revoked)
+    if model.kind not in (Kind.MODEL, Kind.IMPORTED_MODEL):
+        raise Invalid(f"{body.model} is a {model.kind.noun}: only models are translated")
+    if model.kind == Kind.MODEL and model.state != State.TRAINED:
+        raise Conflict(f"{body.model} is {model.state}: it can be translated when it is trained")
+    return model
+
+
+def _dataset(connection: sa.Connection, caller: Caller, body: Translate, model: Asset, now: float) -> Asset | None:
+    """The dataset on whose rows the model and its translation are compared.
+
+    Without an example, it is one of the model's datasets that the caller can read, preferably the test set.
+    """
+    if body.example is not None:
+        return usable_parent(connection, caller, body.example, Kind.DATASET, now, body.allow_revoked)
+    return find_asset(
+        connection,
+        sa.select(assets)
+        .join(parents, parents.c.parent == assets.c.id)
+        .where(parents.c.asset == model.id, assets.c.kind == Kind.DATASET, parents.c.role != PACKAGES)
+        .where(assets.c.erased.is_(None), readable(caller, now))
+        .order_by(parents.c.role != "test", parents.c.position),
+    )
+
+
+def _translator(ports: Ports, model: Asset, body: Translate) -> Translator:
+    """Raises Invalid if no translator supports the model's framework and the requested opset."""
+    translator = named(_framework(ports, model, body.file))
+    if body.opset is not None and body.opset > translator.opset:
+        raise Invalid(
+            f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
+        )
+    return translator
+
+
+def _packages_of_training(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
+    """The id of the packages with which a model was trained, if the caller can read them."""
+    return connection.scalar(
+        sa.select(assets.c.id)
+        .join(parents, parents.c.parent == assets.c.id)
+        .where(parents.c.asset == model.id, parents.c.role == PACKAGES)
+        .where(assets.c.erased.is_(None), readable(caller, now))
+    )
+
+
+def _request(
+    body: Translate, translator: Translator, inputs: Mapping[str, Asset], limits: Mapping[str, Any]
+) -> dict[str, Any]:
+    """The job's request, to which the translation's record commits. It leaves out the options that are not set."""
+    from polyshare.sandbox.environment import resolve  # it imports httpx, which slows a function's start
+
+    request: dict[str, Any] = {
+        "schema": "polyshare/translation/1",
+        "environment": resolve(translator.environment),
+        "gate": resolve(GATE),
+        "opset": body.opset or translator.opset,
+    }
+    if body.dtype:
+        request["dtype"] = body.dtype
+    if body.file:
+        request["file"] = body.file
+    if body.max_loss is not None:
+        request["max_loss"] = body.max_loss
+    if body.example is not None:
+        request["example"] = True
+    request["inputs"] = {role: commitment_of(one) for role, one in inputs.items()}
+    request["limits"] = limits
+    request["allow_revoked"] = body.allow_revoked
+    return request
+
+
+def _translations_of(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> Sequence[sa.Row[Any]]:
+    """All translations of a model. The column `readable` says whether the caller can read one."""
+    return connection.execute(
+        sa.select(assets, readable(caller, now).label("readable"))
+        .join(parents, parents.c.asset == assets.c.id)
+        .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION)
+    ).all()
+
+
+def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
+    if translation.state == State.FAILED or translation.erased or translation.revoked:
+        return False
+    return bool(translation.readable) and is_offered(translation.fields, caller)
+
+
+def _declaration(
+    request: dict[str, Any], inputs: Mapping[str, Asset], partner: str | None, earlier: int
+) -> Declaration:
+    """The declaration of a new translation. `earlier` is the number of translations that the model has."""
+    model = inputs["model"]
+    fields = {"format": "onnx", "opset": request["opset"], "environment": request["environment"]}
+    if request.get("dtype") in REDUCED:
+        fields["reduced_to"] = request["dtype"]
+    if partner:
+        fields[PARTNER] = partner
+    linked = [(one.id, role) for role, one in inputs.items()]
+    choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked]).encode()).hexdigest()
+    return Declaration(
+        Kind.TRANSLATION,
+        Registration(organisation=model.organisation),
+        Manifest(()),
+        linked,
+        request,
+        job=Action.TRANSLATE,
+        fields=fields,
+        # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
+        once=f"translate:{model.id}:{choices}:{earlier}",
+    )
+
+
 def _has_translation_stage(connection: sa.Connection, model: str) -> bool:
     query = sa.select(stages.c.row).where(
         stages.c.asset == model, stages.c.stage.in_(("translation registered", "not translated"))
@@ -190,10 +246,10 @@ def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
 
 
 def _framework(ports: Ports, model: Asset, file: str | None) -> str | None:
-    """The model's framework according to its metadata, else to its files. A training has searched them already."""
-    from polyshare.operations.registration.frameworks import detect_stored
-
+    """The framework in the model's metadata, or else in its files. A training has searched its files already."""
     if file:
         return detect_stored(ports, model, file)
     stated = str(Metadata.from_json(model.result_metadata or model.metadata).values().get("framework") or "")
-    return stated or (detect_stored(ports, model, None) if model.kind == Kind.IMPORTED_MODEL else None)
+    if stated:
+        return stated
+    return detect_stored(ports, model, None) if model.kind == Kind.IMPORTED_MODEL else None
