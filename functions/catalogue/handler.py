@@ -9,7 +9,8 @@ from polyshare import api
 from polyshare.domain.assets import Kind
 from polyshare.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
-from polyshare.operations.reading.lineage import MAX_PAGE, lineage, listing
+from polyshare.operations.reading.lineage import lineage
+from polyshare.operations.reading.listing import MAX_PAGE, listing
 from polyshare.operations.storage.usage import usage as usage_of
 from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query

@@ -28,7 +28,8 @@ from polyshare.domain.manifest import Entry, Manifest
 from polyshare.operations.access import find
 from polyshare.operations.governance.govern import audit_log
 from polyshare.operations.governance.impact import impact
-from polyshare.operations.reading.lineage import lineage, listing
+from polyshare.operations.reading.lineage import lineage
+from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery import sweep
 from polyshare.operations.registration import anchor

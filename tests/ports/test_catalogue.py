@@ -28,7 +28,7 @@ from polyshare.operations import journal
 from polyshare.operations.governance.govern import audit_log
 from polyshare.operations.inbox import drops
 from polyshare.operations.jobs.attempts import start
-from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery import rebuild
 from polyshare.operations.registration.anchor import anchor

@@ -10,7 +10,7 @@ import pytest
 from polyshare.catalogue import search
 from polyshare.domain.conditions import read_conditions
 from polyshare.errors import Invalid
-from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.listing import listing
 from tests.support.world import ALICE, CAROL, World
 
 

@@ -10,7 +10,7 @@ from polyshare import api
 from polyshare.domain.card import Card
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid
-from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.listing import listing
 from polyshare.translation.translators import framework_of
 from tests.support.world import ALICE, World
 

@@ -1,128 +1,26 @@
-"""Search and lineage.
+"""The ancestors and children of an asset.
 
 Of an unreadable relative, the caller gets only the address, kind and revocation, which are public on the ledger.
 """
 
 from __future__ import annotations
 
-import base64
-import json
-import re
-import uuid
 from collections.abc import Sequence
 
 import sqlalchemy as sa
 
-from polyshare.api import DisclosedField, Lineage, Listed, Listing, Relative, RelativeResult
-from polyshare.catalogue import search
+from polyshare.api import DisclosedField, Lineage, Relative, RelativeResult
 from polyshare.catalogue.assets import Asset, find_assets, read_asset
-from polyshare.catalogue.tables import assets, files, parents
+from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name
-from polyshare.domain.conditions import read_conditions
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
-from polyshare.errors import Invalid
 from polyshare.operations.access import find
-from polyshare.operations.reading.overview import View
-from polyshare.operations.rule import BY_READER, NOT_ERASED, readable, reader, standing, ways_to_read
+from polyshare.operations.rule import BY_READER, readable, reader, standing
 
-MAX_PAGE = 100
-_FEW_NAMES = 500
 _MAX_DEPTH = 64
 _MAX_RELATIVES = 1000
-_EVERYTHING = View()
-
-
-def listing(
-    ports: Ports,
-    caller: Caller,
-    *,
-    q: str = "",
-    kind: str = "",
-    organisation: str = "",
-    name: str = "",
-    cursor: str = "",
-    limit: int = 50,
-    content_root: bytes | None = None,
-    sha256: str = "",
-    where: Sequence[str] = (),
-    sort: str = "",
-    show: Sequence[str] = (),
-    view: View = _EVERYTHING,
-) -> Listing:
-    """A page of the assets readable by the caller, newest first; erased ones only for their registrant.
-
-    `where` has conditions on metadata, such as accuracy>0.9. `sort` is the name of a number: the largest comes first,
-    or with the suffix :asc the smallest. Only the first page is sorted. `show` names further fields of the answer.
-    `sha256` is that of a file, in hexadecimal. Raises Invalid.
-    """
-    now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
-    is_readable = readable(caller, now)
-    is_search = bool(any(where) or sort or show or sha256 or content_root)
-    is_listed = NOT_ERASED if is_search else NOT_ERASED | (assets.c.owner == caller.subject)
-    wanted: list[sa.ColumnElement[bool]] = [assets.c.state.not_in(UNACKNOWLEDGED)]
-    if kind:
-        if kind.upper() not in Kind.__members__:
-            raise Invalid(f"unknown kind {kind[:50]!r}; supported: {', '.join(k.label for k in Kind)}")
-        wanted.append(assets.c.kind == Kind[kind.upper()])
-    if organisation:
-        wanted.append(assets.c.organisation == check_name(organisation, "organisation"))
-    if name:
-        wanted.append(assets.c.name == check_name(name))
-    if q:
-        wanted.append(_matches(ports, q[:100].lower()))  # as names are; only SQLite ignores case
-    if sha256:
-        if not re.fullmatch("[0-9a-f]{64}", sha256):
-            raise Invalid("sha256 has 64 hexadecimal digits, as sha256sum prints them")
-        having = sa.select(files.c.asset).where(files.c.digest == f"sha256:{sha256}", files.c.part != "report")
-        wanted.append(assets.c.id.in_(having))
-    if content_root is not None:
-        wanted.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
-    dialect = ports.catalogue.dialect
-    conditions = [condition for text in where for condition in read_conditions(text)]
-    wanted += [search.matches(condition, is_readable, dialect) for condition in conditions]
-    by, _, direction = map(str.strip, sort.partition(":"))
-    if direction not in ("", "asc", "desc") or (sort and cursor):
-        raise Invalid("sort is NAME, NAME:desc or NAME:asc, without a cursor: only the first page is sorted")
-    newest = view.order()
-    if by:
-        number = search.number_of(by, dialect)
-        wanted.append(number.is_not(None))
-        newest.insert(0, number.asc() if direction == "asc" else number.desc())
-    wanted += view.conditions(wanted, is_readable)
-    if cursor:
-        wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
-    end = view.start + size + 1
-    ways = [
-        sa.select(assets.c.id).where(way, *wanted, is_readable, is_listed).order_by(*newest).limit(end).subquery()
-        for way in ways_to_read(caller, now)
-    ]
-    ids = sa.union(*(sa.select(way.c.id) for way in ways))
-    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*newest).limit(end)
-    with ports.catalogue.reading() as connection:
-        rows = find_assets(connection, query.offset(view.start).limit(size + 1) if view.start else query)
-        page = standing(connection, caller, rows[:size])
-        models = _translated_models(connection, caller, page, now)
-        names = [*(condition.name for condition in conditions), *([by] if by else []), *show]
-        fields = search.shown(connection, page, names) if names else {}
-    listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
-    has_more = len(rows) > size
-    if by or view.by:
-        return Listing(listed, None, truncated=has_more)
-    return Listing(listed, _cursor(page[-1]) if has_more else None)
-
-
-def _matches(ports: Ports, q: str) -> sa.ColumnElement[bool]:
-    """Whether an asset's name has this text. Few names are found in their index first, which is faster."""
-    contains = assets.c.name.contains(q, autoescape=True)
-    names = sa.select(assets.c.organisation, assets.c.name).where(contains).distinct().limit(_FEW_NAMES + 1)
-    with ports.catalogue.reading() as connection:
-        found = [tuple(row) for row in connection.execute(names)]
-    if len(found) > _FEW_NAMES:
-        return contains
-    organisations, names_found = {row[0] for row in found}, {row[1] for row in found}
-    return assets.c.organisation.in_(organisations) & assets.c.name.in_(names_found)
 
 
 def lineage(ports: Ports, caller: Caller, reference: str) -> Lineage:
@@ -230,45 +128,3 @@ def _result(row: Asset) -> RelativeResult | None:
         metadata_root=Metadata.from_json(result.metadata).root.hex(),
         provenance=result.provenance.hex(),
     )
-
-
-def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence[Asset], now: float) -> dict[str, str]:
-    """References of the named models that the translations on a page were made from, by translation."""
-    found = connection.execute(
-        sa.select(parents.c.asset, assets.c.organisation, assets.c.name, assets.c.version)
-        .join(assets, assets.c.id == parents.c.parent)
-        .where(parents.c.asset.in_([row.id for row in page if row.kind == Kind.TRANSLATION]))
-        .where(parents.c.role == "model", assets.c.name.is_not(None), readable(caller, now))
-    )
-    return {translation: f"{organisation}/{name}@{version}" for translation, organisation, name, version in found}
-
-
-def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.Found]) -> Listed:
-    return Listed(
-        id=row.id,
-        kind=row.kind.label,
-        organisation=row.organisation,
-        name=row.name,
-        version=row.version,
-        state=row.state,
-        visibility=row.visibility,
-        created=row.created,
-        address=row.address,
-        revoked=row.revoked is not None,
-        erased=row.erased is not None,
-        translation_of=translation_of,
-        fields={name: found.value for name, found in fields.items()},
-        validation_scores=[name for name, found in fields.items() if found.is_validation_score],
-    )
-
-
-def _cursor(row: Asset) -> str:
-    return base64.urlsafe_b64encode(json.dumps([row.created, row.id]).encode()).decode()
-
-
-def _read_cursor(text: str) -> tuple[float, str]:
-    try:
-        created, last = json.loads(base64.urlsafe_b64decode(text))
-        return float(created), str(uuid.UUID(last))
-    except (ValueError, TypeError, AttributeError, OverflowError, RecursionError) as error:
-        raise Invalid("invalid cursor: use the cursor of the previous page") from error

@@ -34,7 +34,7 @@ ORDERS: dict[str, list[Any]] = {
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """Further choices for `lineage.listing`. Raises Invalid."""
+    """Further choices for `listing.listing`. Raises Invalid."""
 
     per_name: bool = False  # only the newest matching version
     translations: bool = True  # also those whose model the caller can read

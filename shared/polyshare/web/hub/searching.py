@@ -8,7 +8,7 @@ from typing import Any
 from polyshare.api import Listed
 from polyshare.domain.assets import COMPLETE, Kind
 from polyshare.operations.hub import repositories
-from polyshare.operations.reading.lineage import MAX_PAGE, listing
+from polyshare.operations.reading.listing import MAX_PAGE, listing
 from polyshare.web.hub.protocol import TAG_FIELDS, as_json, as_time, tags_of, warning
 from polyshare.web.hub.queries import SearchQuery
 from polyshare.web.route import Answer, Call

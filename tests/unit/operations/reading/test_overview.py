@@ -1,6 +1,6 @@
 """The list with one row for each name, in each kind of database."""
 
-from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import Summary, View, summaries
 from tests.support.world import ALICE, World
 

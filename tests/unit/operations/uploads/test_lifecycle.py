@@ -16,7 +16,7 @@ from polyshare.errors import (
     Unavailable,
 )
 from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.status import status
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket, Signed

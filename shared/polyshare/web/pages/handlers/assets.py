@@ -15,7 +15,8 @@ from polyshare.operations.governance import govern
 from polyshare.operations.reading.content import each_file
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
-from polyshare.operations.reading.lineage import children, lacks_ancestors, listing
+from polyshare.operations.reading.lineage import children, lacks_ancestors
+from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
 from polyshare.verify.document import content_of, data_report, facts, files_of

@@ -15,7 +15,7 @@ from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
 from polyshare.operations.mlaas import at_address
 from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.lineage import listing
+from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
 from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.verify.document import training_of
