@@ -6,7 +6,8 @@ import base64
 import json
 import re
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -18,7 +19,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name
 from polyshare.domain.conditions import read_conditions
 from polyshare.errors import Invalid
-from polyshare.operations.reading.overview import View
+from polyshare.operations.reading.overview import Condition, View
 from polyshare.operations.rule import NOT_ERASED, readable, standing, ways_to_read
 
 MAX_PAGE = 100
@@ -51,61 +52,96 @@ def listing(
     """
     now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
     is_readable = readable(caller, now)
-    is_search = bool(any(where) or sort or show or sha256 or content_root)
+    wanted = [assets.c.state.not_in(UNACKNOWLEDGED), *_named(kind, organisation, name)]
+    if q:
+        wanted.append(_matches(ports, q[:100].lower()))  # names are in lower case, and only SQLite ignores case
+    wanted += _with_content(sha256, content_root)
+    dialect = ports.catalogue.dialect
+    conditions = [condition for text in where for condition in read_conditions(text)]
+    wanted += [search.matches(condition, is_readable, dialect) for condition in conditions]
+
+    order, field_names = view.order(), [condition.name for condition in conditions]
+    by, is_ascending = _read_sort(sort, cursor)
+    if by:
+        number = search.number_of(by, dialect)
+        wanted.append(number.is_not(None))
+        order.insert(0, number.asc() if is_ascending else number.desc())
+        field_names.append(by)
+
+    wanted += view.conditions(wanted, is_readable)
+    if cursor:
+        wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
+    is_search = any((*where, sort, show, sha256, content_root))
     is_listed = NOT_ERASED if is_search else NOT_ERASED | (assets.c.owner == caller.subject)
-    wanted: list[sa.ColumnElement[bool]] = [assets.c.state.not_in(UNACKNOWLEDGED)]
+    query = _select(ways_to_read(caller, now), [*wanted, is_readable, is_listed], order, view.start, size + 1)
+    with ports.catalogue.reading() as connection:
+        rows = find_assets(connection, query)
+        listed = _describe(connection, caller, rows[:size], [*field_names, *show], now)
+
+    if len(rows) <= size:
+        return Listing(listed, None)
+    if by or view.by:
+        return Listing(listed, None, truncated=True)
+    return Listing(listed, _cursor(rows[size - 1]))
+
+
+def _named(kind: str, organisation: str, name: str) -> list[Condition]:
+    """The conditions for those of the arguments that are not empty. Raises Invalid."""
+    conditions = []
     if kind:
         if kind.upper() not in Kind.__members__:
             raise Invalid(f"unknown kind {kind[:50]!r}; supported: {', '.join(k.label for k in Kind)}")
-        wanted.append(assets.c.kind == Kind[kind.upper()])
+        conditions.append(assets.c.kind == Kind[kind.upper()])
     if organisation:
-        wanted.append(assets.c.organisation == check_name(organisation, "organisation"))
+        conditions.append(assets.c.organisation == check_name(organisation, "organisation"))
     if name:
-        wanted.append(assets.c.name == check_name(name))
-    if q:
-        wanted.append(_matches(ports, q[:100].lower()))  # as names are; only SQLite ignores case
+        conditions.append(assets.c.name == check_name(name))
+    return conditions
+
+
+def _with_content(sha256: str, content_root: bytes | None) -> list[Condition]:
+    """The conditions for assets with a certain file or content root. Raises Invalid."""
+    conditions: list[Condition] = []
     if sha256:
         if not re.fullmatch("[0-9a-f]{64}", sha256):
             raise Invalid("sha256 has 64 hexadecimal digits, as sha256sum prints them")
         having = sa.select(files.c.asset).where(files.c.digest == f"sha256:{sha256}", files.c.part != "report")
-        wanted.append(assets.c.id.in_(having))
+        conditions.append(assets.c.id.in_(having))
     if content_root is not None:
-        wanted.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
-    dialect = ports.catalogue.dialect
-    conditions = [condition for text in where for condition in read_conditions(text)]
-    wanted += [search.matches(condition, is_readable, dialect) for condition in conditions]
-    by, _, direction = map(str.strip, sort.partition(":"))
+        conditions.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
+    return conditions
+
+
+def _read_sort(sort: str, cursor: str) -> tuple[str, bool]:
+    """The name of the number to sort by, or "", and whether the smallest comes first. Raises Invalid."""
+    name, _, direction = map(str.strip, sort.partition(":"))
     if direction not in ("", "asc", "desc") or (sort and cursor):
         raise Invalid("sort is NAME, NAME:desc or NAME:asc, without a cursor: only the first page is sorted")
-    newest = view.order()
-    if by:
-        number = search.number_of(by, dialect)
-        wanted.append(number.is_not(None))
-        newest.insert(0, number.asc() if direction == "asc" else number.desc())
-    wanted += view.conditions(wanted, is_readable)
-    if cursor:
-        wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
-    end = view.start + size + 1
-    ways = [
-        sa.select(assets.c.id).where(way, *wanted, is_readable, is_listed).order_by(*newest).limit(end).subquery()
-        for way in ways_to_read(caller, now)
-    ]
-    ids = sa.union(*(sa.select(way.c.id) for way in ways))
-    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*newest).limit(end)
-    with ports.catalogue.reading() as connection:
-        rows = find_assets(connection, query.offset(view.start).limit(size + 1) if view.start else query)
-        page = standing(connection, caller, rows[:size])
-        models = _translated_models(connection, caller, page, now)
-        names = [*(condition.name for condition in conditions), *([by] if by else []), *show]
-        fields = search.shown(connection, page, names) if names else {}
-    listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
-    has_more = len(rows) > size
-    if by or view.by:
-        return Listing(listed, None, truncated=has_more)
-    return Listing(listed, _cursor(page[-1]) if has_more else None)
+    return name, direction == "asc"
 
 
-def _matches(ports: Ports, q: str) -> sa.ColumnElement[bool]:
+def _select(
+    ways: Iterable[Condition], wanted: Sequence[Condition], order: Sequence[Any], start: int, count: int
+) -> sa.Select[Any]:
+    """Select `count` assets from `start`. Each way to read an asset has a subquery, which can use its own index."""
+    end = start + count
+    firsts = [sa.select(assets.c.id).where(way, *wanted).order_by(*order).limit(end).subquery() for way in ways]
+    ids = sa.union(*(sa.select(first.c.id) for first in firsts))
+    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*order).limit(count)
+    return query.offset(start) if start else query
+
+
+def _describe(
+    connection: sa.Connection, caller: Caller, rows: Sequence[Asset], field_names: list[str], now: float
+) -> list[Listed]:
+    """The entries of a page, with the named fields of their metadata."""
+    page = standing(connection, caller, rows)
+    models = _translated_models(connection, caller, page, now)
+    fields = search.shown(connection, page, field_names) if field_names else {}
+    return [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
+
+
+def _matches(ports: Ports, q: str) -> Condition:
     """Whether an asset's name has this text. Few names are found in their index first, which is faster."""
     contains = assets.c.name.contains(q, autoescape=True)
     names = sa.select(assets.c.organisation, assets.c.name).where(contains).distinct().limit(_FEW_NAMES + 1)
