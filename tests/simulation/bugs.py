@@ -29,7 +29,7 @@ from polyshare.jobs.job import Job
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.governance import erasure
-from polyshare.operations.inbox import drops
+from polyshare.operations.inbox import ingest
 from polyshare.operations.jobs import results
 from polyshare.operations.registration import anchor, register
 from polyshare.operations.uploads import reuse
@@ -188,11 +188,11 @@ def lease_without_fence(cluster: Cluster) -> AbstractContextManager[None]:
 def inbox_drop_recorded_in_another_transaction(cluster: Cluster) -> AbstractContextManager[None]:
     """The receipt of an inbox drop is committed before its dataset."""
     cluster.plan.crash, cluster.plan.error = 0.015, 0.02
-    right = drops._begin
+    right = ingest.begin
 
     def wrong(ports: Ports, marker: Any, objects: Any) -> int:
         with ports.catalogue.transaction() as connection:
-            if drops.known_drop(connection, marker, objects):
+            if ingest.known_drop(connection, marker, objects):
                 return 0
             connection.execute(inbox_drops.insert().values(asset="", **objects.identity(marker)))
         with ports.catalogue.transaction() as connection:

@@ -12,27 +12,17 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Collection
-from contextlib import suppress
-from io import BytesIO
 from typing import Any
 
-import msgspec
 import sqlalchemy as sa
 
 from polyshare import events
-from polyshare.api import Request, decode
-from polyshare.catalogue import outbox
-from polyshare.catalogue.jobs import Inbox as JobInbox
-from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock
-from polyshare.catalogue.tables import assets, inbox_drops, leases, stages
+from polyshare.catalogue.tables import leases
 from polyshare.context import Ports
-from polyshare.domain import decoding
-from polyshare.domain.assets import Action, Caller, Kind, Role, State, Visibility, check_name
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.listing import write
-from polyshare.domain.manifest import LIST, Together, check_path
-from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, TooLarge, Unavailable
+from polyshare.domain.assets import State
+from polyshare.errors import Misconfigured, PolyshareError, Unavailable
+from polyshare.operations.inbox import ingest
 from polyshare.operations.inbox.known import drops_of, known_drop, note_repetition, same_drop
 from polyshare.operations.inbox.sources import (
     MARKER,
@@ -41,35 +31,16 @@ from polyshare.operations.inbox.sources import (
     Objects,
     completed_by,
     is_temporary,
-    name_of,
     sources,
 )
-from polyshare.operations.inbox.status import LARGEST_DOCUMENT, OUTCOMES, TEMPORARY, outcome, show, tidy
-from polyshare.operations.inbox.withdrawals import Limit, check_not_withdrawn, limit_of, restrict
-from polyshare.operations.registration.declare import check_metadata
-from polyshare.operations.registration.names import admit_version
-from polyshare.operations.registration.reserve import details_of, fail, looks_like_an_id, redeem, reserved_dataset
-from polyshare.operations.storage.room import check_room
-from polyshare.operations.uploads.blobs import prefix as blobs_of
-from polyshare.ports import Bucket, Listed
+from polyshare.operations.inbox.status import TEMPORARY, outcome, show, tidy
+from polyshare.operations.registration.reserve import details_of, reserved_dataset
+from polyshare.ports import Listed
 
-_MOST_LARGE = 100_000  # files of more than 1 MiB, which are not in packs: the job's result lists them
-_LARGEST_COMMIT = 16 * 1024 * 1024  # bytes of a _committed_ file
 _PAUSE = "inbox listing"  # a row of `leases`: the whole inbox is listed again when it expires
 _LARGE_INBOX = 1000  # objects
 _LISTED_PER_SECOND, _LONGEST_PAUSE = 250, 3600.0  # on average; seconds
 _log = logging.getLogger("polyshare")
-
-
-class Drop(Request):
-    """The body of dataset.json."""
-
-    metadata: dict[str, Any] = {}
-    visibility: Visibility | None = None
-
-
-class _Commit(msgspec.Struct):
-    removed: list[str] = []
 
 
 def look(ports: Ports, only: str = "") -> int:
@@ -151,199 +122,44 @@ def start_time(ports: Ports) -> float:
 
 
 def _look_at(ports: Ports, marker: Listed | None, objects: Objects, since: float) -> int:
-    def wait(reason: str) -> int:
-        show(ports, objects, {"state": "waiting", "reason": reason}, marker)
-        return 0
-
-    if marker is None and not objects.count:
-        if objects.is_single and objects.status is not None:
-            tidy(ports, objects.status)
-        return 0
+    """Start the ingest of a source if it is complete and new, or else update its status. Returns 1 if it started."""
     if marker is None:
-        implied = _implied_marker(ports, objects)
-        if isinstance(implied, str):
-            return wait(implied)
-        if implied is None:
-            return 0
-        marker = implied
+        marker = _look_at_unmarked(ports, objects)
+    if marker is None:
+        return 0
     file = marker.key.removeprefix(objects.folder)
     if objects.is_single and is_temporary(file):
         show(ports, objects, TEMPORARY)
         return 0
     if objects.is_single and not marker.size:  # mounted buckets create a file before they write it
-        return wait(f"{file} is empty: upload it with its content")
-    changed = f"files were uploaded after {file}: upload {file} again when done"
-    newest = -math.inf if objects.newest is None else objects.newest.modified
+        _wait(ports, objects, f"{file} is empty: upload it with its content", marker)
+        return 0
     with ports.catalogue.reading() as connection:
         known = known_drop(connection, marker, objects)
         is_return = known is None and same_drop(connection, marker, objects) is not None
-    if newest > marker.modified and (known is None or known.state != State.FAILED):  # a failure stays visible
-        return wait(changed)
-    if known is None:
-        if marker.modified < since and (is_return or _is_new_kind(marker, objects)):
-            return wait(f"{file} was here before this registry was installed, upgraded or restored: upload it again")
-        return _begin(ports, marker, objects)
-    if known.erased is not None or not (known.asset or known.problem):
-        return 0
-    differs = known.listing != objects.identity(marker)["listing"] and known.state in (None, State.REGISTERED)
-    if differs and since <= newest == marker.modified and not objects.is_reserved:  # stores count whole seconds
-        return wait(changed)
-    if known.state == State.REGISTERED and not objects.is_reserved:
-        note_repetition(ports, marker, objects, known)
-    show(ports, objects, outcome(known), marker)
+    if _has_later_files(marker, objects, known, since):
+        _wait(ports, objects, f"files were uploaded after {file}: upload {file} again when done", marker)
+    elif known is not None:
+        _show_outcome(ports, marker, objects, known)
+    elif marker.modified < since and (is_return or _is_new_kind(marker, objects)):
+        reason = f"{file} was here before this registry was installed, upgraded or restored: upload it again"
+        _wait(ports, objects, reason, marker)
+    else:
+        return ingest.begin(ports, marker, objects)
     return 0
 
 
-def _is_new_kind(marker: Listed, objects: Objects) -> bool:
-    return objects.is_single or (marker.key == objects.folder + SUCCESS and not objects.is_reserved)
-
-
-def _begin(ports: Ports, marker: Listed, objects: Objects) -> int:
-    source, file = objects.source, marker.key.removeprefix(objects.folder)
-    organisation, _, name = source.rstrip("/").rpartition("/")
-    name = name_of(name) if objects.is_single else name
-    now = ports.clock.now()
-    with ports.catalogue.reading() as connection:
-        reserved = None if objects.is_single else reserved_dataset(connection, organisation, name)
-    announced = {} if reserved is None else details_of(reserved)
-    try:
-        drop = Drop() if objects.document is None else _read(ports, objects.document)
-        if objects.is_single and (not organisation or file == MARKER or looks_like_an_id(name)):
-            raise Invalid(f"{file} can't be a dataset on its own: put it into a folder <organisation>/<name>/")
-        check_name(organisation, "organisation")
-        check_name(name)
-        if reserved is None and looks_like_an_id(name):
-            raise Invalid(f"{name} is not a reserved dataset of {organisation}: use a reserved id or another name")
-        if not objects.count:
-            raise Invalid(f"{source} has no files except {file}")
-        if objects.large > _MOST_LARGE:
-            raise TooLarge(f"{source} has over {_MOST_LARGE:,} files of more than 1 MiB: put them into archives")
-        together = Together()
-        for item in objects:
-            together.add(check_path(item.path))
-        together.check(item.path for item in objects)
-        _check_commits(ports, objects)
-        if reserved is None:
-            with ports.catalogue.reading() as connection:
-                _admit(connection, objects, organisation, name, drop, now)
-                check_not_withdrawn(connection, marker, objects)
-        _check_announced(announced, objects)
-        check_room(ports, organisation, objects.size)
-    except (Misconfigured, NotFound, Unavailable):  # the marker can't be read now: this says nothing about the dataset
-        raise
-    except PolyshareError as error:
-        show(ports, objects, {"state": "refused", "reason": error.message}, marker)  # if it fails, all is repeated
-        with ports.catalogue.transaction() as connection:
-            lock(connection, f"drop {source}")
-            if known_drop(connection, marker, objects):
-                return 0
-            connection.execute(inbox_drops.insert().values(asset="", problem=error.message, **objects.identity(marker)))
-            if reserved is not None and isinstance(error, Mismatch):
-                fail(connection, ports, reserved.id, error.message)
-        return 0
-    job = ports.new_id()
-    inbox = _save(ports, f"{blobs_of(organisation, job)}{LIST}", objects, announced.get("hash", ""))
-    with ports.catalogue.transaction() as connection:
-        lock(connection, f"drop {source}")
-        known = known_drop(connection, marker, objects)
-        if not known:
-            limit = None
-            if reserved is None:
-                lock(connection, f"name {organisation}/{name}")
-                limit = _admit(connection, objects, organisation, name, drop, now)
-            asset = ports.new_id() if reserved is None else redeem(connection, reserved.id)
-            connection.execute(
-                assets.insert().values(
-                    id=asset,
-                    kind=Kind.DATASET,
-                    organisation=organisation,
-                    owner=f"inbox:{organisation}" if reserved is None else reserved.owner,
-                    name=name if reserved is None else None,
-                    visibility=drop.visibility or Visibility.ORGANISATION,
-                    state=State.UPLOADING,
-                    created=now,
-                    fields={**drop.metadata, **({} if reserved is None else reserved.fields)},
-                )
-            )
-            add_job(connection, job, asset, Action.INGEST, now, inbox=msgspec.to_builtins(inbox))
-            connection.execute(stages.insert().values(asset=asset, stage=State.UPLOADING, at=now, detail=source))
-            if limit is not None:
-                restrict(connection, asset, limit, now)
-            connection.execute(inbox_drops.insert().values(asset=asset, **objects.identity(marker)))
-            outbox.append(connection, events.JOB_READY, subject=asset, ports=ports)
-    if known:  # to another process, since the first look
-        ports.store().delete(Bucket.BLOBS, [inbox.key])
-        return 0
-    show(ports, objects, {"id": asset, "state": "ingesting"}, marker)
-    return 1
-
-
-def _admit(
-    connection: sa.Connection, objects: Objects, organisation: str, name: str, drop: Drop, now: float
-) -> Limit | None:
-    """The limit of a drop's visibility. Raises Invalid if it would be private: its key is shared, so it has no user."""
-    caller = Caller(f"inbox:{organisation}", {organisation: Role.PUBLISHER})
-    visibility = admit_version(connection, caller, organisation, name, Kind.DATASET, drop.visibility, now)
-    limit = limit_of(connection, organisation, name, visibility, objects)
-    if limit is not None and limit.visibility == Visibility.PRIVATE:
-        raise Invalid(
-            f"{limit.reason}, and datasets from the inbox can't be private:"
-            " change that with polyshare visibility, or use another name"
-        )
-    if visibility == Visibility.PRIVATE:
-        raise Invalid(
-            f"the last version of {organisation}/{name} is private, and datasets from the inbox can't be:"
-            f" set visibility in a folder's {MARKER}, or use polyshare dataset add"
-        )
-    if objects.is_single:  # lone.json is no new version of lone.csv
-        named = assets.c.organisation == organisation, assets.c.name == name, inbox_drops.c.prefix != objects.source
-        alive = assets.c.state != State.FAILED, assets.c.erased.is_(None)
-        if other := connection.execute(OUTCOMES.where(*named, *alive).limit(1)).first():
-            raise Invalid(
-                f"the dataset {organisation}/{name} comes from {other.prefix}: rename this file,"
-                f" or add a version through the folder {organisation}/{name}/"
-            )
-    return limit
-
-
-def _save(ports: Ports, key: str, objects: Objects, digest: str) -> JobInbox:
-    """Store the list of the files for the job. `digest` is that of the only file, if it was announced."""
-    target = BytesIO()
-    write((msgspec.structs.replace(item, digest=digest) for item in objects), target)
-    data = target.getvalue()
-    ports.store().put(Bucket.BLOBS, key, data)
-    return JobInbox(objects.folder, objects.count, objects.size, key, len(data), str(digest_bytes(data)))
-
-
-def _read(ports: Ports, marker: Listed) -> Drop:
-    body = ports.inbox().get(marker.key, limit=LARGEST_DOCUMENT)
-    try:
-        drop: Drop = decode(body or b"{}", Drop)
-        check_metadata(drop.metadata)
-    except Invalid as error:
-        raise Invalid(f"{marker.key}: {error.message}") from error
-    if drop.visibility == Visibility.PRIVATE:
-        raise Invalid(f"{marker.key}: datasets from the inbox can't be private: set visibility to organisation")
-    return drop
-
-
-def _check_commits(ports: Ports, objects: Objects) -> None:
-    """Databricks leaves the files of failed and overwritten jobs in the folder. They would be wrong rows."""
-    if not objects.commits:
-        return
-    keys, removed = set(objects.commits), set[str]()
-    failed = set[str]()  # ids of jobs
-    for key in keys:
-        folder, _, file = key.rpartition("/")
-        if file.startswith("_committed_"):
-            with suppress(msgspec.MsgspecError):
-                listed = decoding.decode(ports.inbox().get(key, limit=_LARGEST_COMMIT), _Commit).removed
-                removed.update(f"{folder}/{name}" for name in listed)
-        elif f"{folder}/{file.replace('_started_', '_committed_')}" not in keys:
-            failed.add(file.removeprefix("_started_"))
-    for item in objects:
-        if objects.folder + item.path in removed or item.path.partition("-tid-")[2].partition("-")[0] in failed:
-            raise Invalid(f"{item.path} is from a failed or overwritten job: run VACUUM, and upload {SUCCESS} again")
+def _look_at_unmarked(ports: Ports, objects: Objects) -> Listed | None:
+    """Update the status of a source without a marker. Returns the object that serves as one, if there is any."""
+    if not objects.count:
+        if objects.is_single and objects.status is not None:
+            tidy(ports, objects.status)
+        return None
+    implied = _implied_marker(ports, objects)
+    if isinstance(implied, str):
+        _wait(ports, objects, implied, None)
+        return None
+    return implied
 
 
 def _implied_marker(ports: Ports, objects: Objects) -> Listed | str | None:
@@ -361,16 +177,43 @@ def _implied_marker(ports: Ports, objects: Objects) -> Listed | str | None:
     if reserved is None:
         return f"{name} is not a reserved dataset of {organisation}: use a reserved id or another name"
     announced = details_of(reserved)
-    size = announced.get("size_bytes") or (0 if "hash" in announced else None)
-    if size is None:
+    size = announced.get("size_bytes") or 0
+    if not size and "hash" not in announced:
         return f"upload {MARKER} to {objects.folder} when all files are there"
-    return f"{objects.size} of the announced {size} bytes are there" if objects.size < size else objects.newest
+    if objects.size < size:
+        return f"{objects.size} of the announced {size} bytes are there"
+    return objects.newest
 
 
-def _check_announced(announced: dict[str, Any], objects: Objects) -> None:
-    """Raises Mismatch if the size or number of files differs from the announcement. The ingest compares the hash."""
-    folder, size = objects.folder, objects.size
-    if announced.get("size_bytes", size) != size:
-        raise Mismatch(f"{folder} has {size} bytes, but {announced['size_bytes']} were announced: reserve another id")
-    if "hash" in announced and objects.count != 1:
-        raise Mismatch(f"{folder} has {objects.count} files, but the hash of one was announced: reserve another id")
+def _has_later_files(marker: Listed, objects: Objects, known: sa.Row[Any] | None, since: float) -> bool:
+    """Whether files were uploaded after the marker. `known` is the marker's drop, if it was handled before."""
+    if objects.newest is None or objects.newest.modified < marker.modified:
+        return False
+    if objects.newest.modified > marker.modified:
+        return known is None or known.state != State.FAILED  # a failure stays visible
+    # Stores count whole seconds. Within the marker's second, only a changed list of files reveals a later upload.
+    if known is None or objects.is_reserved or marker.modified < since:
+        return False
+    has_changed = known.listing != objects.identity(marker)["listing"]
+    return has_changed and _has_outcome(known) and known.state in (None, State.REGISTERED)
+
+
+def _has_outcome(known: sa.Row[Any]) -> bool:
+    return known.erased is None and bool(known.asset or known.problem)
+
+
+def _show_outcome(ports: Ports, marker: Listed, objects: Objects, known: sa.Row[Any]) -> None:
+    if not _has_outcome(known):
+        return
+    if known.state == State.REGISTERED and not objects.is_reserved:
+        note_repetition(ports, marker, objects, known)
+    show(ports, objects, outcome(known), marker)
+
+
+def _wait(ports: Ports, objects: Objects, reason: str, marker: Listed | None) -> None:
+    show(ports, objects, {"state": "waiting", "reason": reason}, marker)
+
+
+def _is_new_kind(marker: Listed, objects: Objects) -> bool:
+    """Whether earlier releases ignored this kind of marker."""
+    return objects.is_single or (marker.key == objects.folder + SUCCESS and not objects.is_reserved)

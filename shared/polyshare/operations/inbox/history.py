@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+from typing import Any
+
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import get_asset
@@ -9,6 +12,7 @@ from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.operations.inbox.sources import sources, status_key
+from polyshare.ports import Listed
 
 
 def is_replaced(connection: sa.Connection, asset: str) -> bool:
@@ -24,18 +28,36 @@ def copy_of(ports: Ports, asset: str) -> list[str]:
         if not mine or connection.scalar(later_drops(asset).where(*alive)):
             return []
         erased = get_asset(connection, asset).erased or 0.0
-    source, until = mine[0].prefix, max(float(drop.etag.rpartition("@")[2]) for drop in mine)
-    is_newer = False  # whether the status is about a later upload
+    source = mine[0].prefix
+    until, has_later_upload = _last_upload(ports, source, mine, erased)
+    status = status_key(source)
+    modified = {item.key: item.modified for item in _objects_of(ports, source)}
+    has_status = modified.pop(status, None) is not None
+    keys = [key for key, time in modified.items() if time <= until]
+    has_only_later_files = bool(modified) and not keys
+    if has_status and not has_later_upload and not has_only_later_files:  # otherwise the status is about those
+        keys.append(status)
+    return keys
+
+
+def _last_upload(ports: Ports, source: str, drops: Sequence[sa.Row[Any]], erased: float) -> tuple[float, bool]:
+    """The time at which an erased asset's files were last uploaded, and whether the source has a later marker."""
+    until = max(float(drop.etag.rpartition("@")[2]) for drop in drops)
+    listings = {drop.listing for drop in drops}
+    has_later_upload = False
     for marker, objects in sources(ports.inbox(), source):
-        if marker and marker.modified <= erased and objects.identity(marker)["listing"] in (d.listing for d in mine):
-            until = max(until, marker.modified)  # it was uploaded once more
-        is_newer = marker is not None and marker.modified > until
-    inbox, status = ports.inbox(), status_key(source)
-    listed = inbox.list(source) if source.endswith("/") else filter(None, map(inbox.find, (source, status)))
-    is_old = {item.key: item.modified <= until for item in listed}
-    has_status = is_old.pop(status, None) is not None
-    keys = [key for key in is_old if is_old[key]]
-    return [*keys, status] if has_status and not is_newer and (keys or not is_old) else keys
+        if marker and marker.modified <= erased and objects.identity(marker)["listing"] in listings:
+            until = max(until, marker.modified)  # the same files were uploaded once more
+        has_later_upload = marker is not None and marker.modified > until
+    return until, has_later_upload
+
+
+def _objects_of(ports: Ports, source: str) -> Iterable[Listed]:
+    """The objects of a folder or a single file, with its status."""
+    inbox = ports.inbox()
+    if source.endswith("/"):
+        return inbox.list(source)
+    return filter(None, [inbox.find(source), inbox.find(status_key(source))])
 
 
 def is_ingested_again(connection: sa.Connection, asset: str) -> bool:

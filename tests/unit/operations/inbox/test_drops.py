@@ -78,7 +78,7 @@ def test_older_drop_never_becomes_the_newest_version(world: World) -> None:
 
 
 def test_too_many_large_files_are_refused_before_they_are_copied(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("polyshare.operations.inbox.drops._MOST_LARGE", 1)
+    monkeypatch.setattr("polyshare.operations.inbox.admission._MOST_LARGE", 1)
     world.drop("acme/iris/", {"a": bytes(2**20 + 1), "b": bytes(2**20 + 1), "c": b"1"})
     world.settle(sweeps=1)
     assert (status(world)["state"], "put them into archives" in str(status(world)["reason"])) == ("refused", True)

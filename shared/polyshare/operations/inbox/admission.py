@@ -1,0 +1,171 @@
+"""Checks whether a complete source in the inbox can become a dataset."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from polyshare.api import Request, decode
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import assets, inbox_drops
+from polyshare.context import Ports
+from polyshare.domain import decoding
+from polyshare.domain.assets import Caller, Kind, Role, State, Visibility, check_name
+from polyshare.domain.manifest import Together, check_path
+from polyshare.errors import Invalid, Mismatch, TooLarge
+from polyshare.operations.inbox.sources import (
+    MARKER,
+    SUCCESS,
+    Objects,
+)
+from polyshare.operations.inbox.status import LARGEST_DOCUMENT, OUTCOMES
+from polyshare.operations.inbox.withdrawals import Limit, check_not_withdrawn, limit_of
+from polyshare.operations.registration.declare import check_metadata
+from polyshare.operations.registration.names import admit_version
+from polyshare.operations.registration.reserve import details_of, looks_like_an_id
+from polyshare.operations.storage.room import check_room
+from polyshare.ports import Listed
+
+_MOST_LARGE = 100_000  # files of more than 1 MiB, which are not in packs: the job's result lists them
+_LARGEST_COMMIT = 16 * 1024 * 1024  # bytes of a _committed_ file
+
+
+@dataclass(frozen=True, slots=True)
+class Arrival:
+    """A complete new source, and the name of its dataset."""
+
+    marker: Listed
+    objects: Objects
+    organisation: str
+    name: str
+    reserved: Asset | None  # the reserved dataset after which the folder is named
+    now: float
+
+    @property
+    def announced(self) -> dict[str, Any]:
+        """The size and the hash that the reservation announced."""
+        return {} if self.reserved is None else details_of(self.reserved)
+
+
+class Drop(Request):
+    """The body of dataset.json."""
+
+    metadata: dict[str, Any] = {}
+    visibility: Visibility | None = None
+
+
+class _Commit(msgspec.Struct):
+    removed: list[str] = []
+
+
+def check(ports: Ports, arrival: Arrival) -> Drop:
+    """Returns the content of dataset.json, or its defaults. Raises the reason for refusing the source."""
+    objects = arrival.objects
+    drop = Drop() if objects.document is None else _read(ports, objects.document)
+    _check_names(arrival)
+    _check_files(arrival)
+    _check_commits(ports, objects)
+    if arrival.reserved is None:
+        with ports.catalogue.reading() as connection:
+            admit(connection, arrival, drop)
+            check_not_withdrawn(connection, arrival.marker, objects)
+    _check_announced(arrival.announced, objects)
+    check_room(ports, arrival.organisation, objects.size)
+    return drop
+
+
+def admit(connection: sa.Connection, arrival: Arrival, drop: Drop) -> Limit | None:
+    """Check that the source can be the next version of its name. Returns the limit of its visibility, if any.
+
+    Raises Invalid if it would be private: the inbox's key is shared, so the dataset has no user as its owner.
+    """
+    objects, organisation, name = arrival.objects, arrival.organisation, arrival.name
+    caller = Caller(f"inbox:{organisation}", {organisation: Role.PUBLISHER})
+    visibility = admit_version(connection, caller, organisation, name, Kind.DATASET, drop.visibility, arrival.now)
+    limit = limit_of(connection, organisation, name, visibility, objects)
+    if limit is not None and limit.visibility == Visibility.PRIVATE:
+        raise Invalid(
+            f"{limit.reason}, and datasets from the inbox can't be private:"
+            " change that with polyshare visibility, or use another name"
+        )
+    if visibility == Visibility.PRIVATE:
+        raise Invalid(
+            f"the last version of {organisation}/{name} is private, and datasets from the inbox can't be:"
+            f" set visibility in a folder's {MARKER}, or use polyshare dataset add"
+        )
+    if objects.is_single:  # lone.json is no new version of lone.csv
+        named = assets.c.organisation == organisation, assets.c.name == name, inbox_drops.c.prefix != objects.source
+        alive = assets.c.state != State.FAILED, assets.c.erased.is_(None)
+        if other := connection.execute(OUTCOMES.where(*named, *alive).limit(1)).first():
+            raise Invalid(
+                f"the dataset {organisation}/{name} comes from {other.prefix}: rename this file,"
+                f" or add a version through the folder {organisation}/{name}/"
+            )
+    return limit
+
+
+def _check_names(arrival: Arrival) -> None:
+    organisation, name = arrival.organisation, arrival.name
+    file = arrival.marker.key.removeprefix(arrival.objects.folder)
+    if arrival.objects.is_single and (not organisation or file == MARKER or looks_like_an_id(name)):
+        raise Invalid(f"{file} can't be a dataset on its own: put it into a folder <organisation>/<name>/")
+    check_name(organisation, "organisation")
+    check_name(name)
+    if arrival.reserved is None and looks_like_an_id(name):
+        raise Invalid(f"{name} is not a reserved dataset of {organisation}: use a reserved id or another name")
+
+
+def _check_files(arrival: Arrival) -> None:
+    objects = arrival.objects
+    if not objects.count:
+        raise Invalid(f"{objects.source} has no files except {arrival.marker.key.removeprefix(objects.folder)}")
+    if objects.large > _MOST_LARGE:
+        raise TooLarge(f"{objects.source} has over {_MOST_LARGE:,} files of more than 1 MiB: put them into archives")
+    together = Together()
+    for item in objects:
+        together.add(check_path(item.path))
+    together.check(item.path for item in objects)
+
+
+def _read(ports: Ports, marker: Listed) -> Drop:
+    body = ports.inbox().get(marker.key, limit=LARGEST_DOCUMENT)
+    try:
+        drop: Drop = decode(body or b"{}", Drop)
+        check_metadata(drop.metadata)
+    except Invalid as error:
+        raise Invalid(f"{marker.key}: {error.message}") from error
+    if drop.visibility == Visibility.PRIVATE:
+        raise Invalid(f"{marker.key}: datasets from the inbox can't be private: set visibility to organisation")
+    return drop
+
+
+def _check_commits(ports: Ports, objects: Objects) -> None:
+    """Databricks leaves the files of failed and overwritten jobs in the folder. They would be wrong rows."""
+    if not objects.commits:
+        return
+    keys, removed = set(objects.commits), set[str]()
+    failed = set[str]()  # ids of jobs
+    for key in keys:
+        folder, _, file = key.rpartition("/")
+        if file.startswith("_committed_"):
+            with suppress(msgspec.MsgspecError):
+                listed = decoding.decode(ports.inbox().get(key, limit=_LARGEST_COMMIT), _Commit).removed
+                removed.update(f"{folder}/{name}" for name in listed)
+        elif f"{folder}/{file.replace('_started_', '_committed_')}" not in keys:
+            failed.add(file.removeprefix("_started_"))
+    for item in objects:
+        if objects.folder + item.path in removed or item.path.partition("-tid-")[2].partition("-")[0] in failed:
+            raise Invalid(f"{item.path} is from a failed or overwritten job: run VACUUM, and upload {SUCCESS} again")
+
+
+def _check_announced(announced: dict[str, Any], objects: Objects) -> None:
+    """Raises Mismatch if the size or number of files differs from the announcement. The ingest compares the hash."""
+    folder, size = objects.folder, objects.size
+    if announced.get("size_bytes", size) != size:
+        raise Mismatch(f"{folder} has {size} bytes, but {announced['size_bytes']} were announced: reserve another id")
+    if "hash" in announced and objects.count != 1:
+        raise Mismatch(f"{folder} has {objects.count} files, but the hash of one was announced: reserve another id")
