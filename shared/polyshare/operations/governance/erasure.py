@@ -5,9 +5,13 @@ On the embedded stack, `stack.embedded.purge` then removes the deleted bytes fro
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import get_asset
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, files, jobs, multiparts, stages, uploads
@@ -24,6 +28,20 @@ from polyshare.ports import Bucket
 ERASURE_COMPLETE = "erasure complete"  # a stage
 PURGED = "purged"  # the stage before it on the embedded stack; its detail names copies that remain
 _RETRY_SECONDS, _RETAINED_SECONDS = 60.0, 3600.0
+_KEYS_IN_USE = sa.select(files.c.key).join(assets, assets.c.id == files.c.asset).where(assets.c.erased.is_(None))
+
+
+@dataclass(frozen=True, slots=True)
+class _Remains:
+    """The things that an erased asset has left, according to the catalogue."""
+
+    row: Asset
+    uploads: Sequence[str]  # the ids of its own upload and of those of its job
+    keys: set[str]  # of its files
+    shared_keys: set[str]  # of the blobs that other assets still use
+    unfinished: Sequence[sa.Row[Any]]  # multipart uploads
+    document: dict[str, Any] | None  # replaces its documents in the journal, if it was registered
+    is_ingested_again: bool  # a later version is reading its source in the inbox
 
 
 def finish_erasing(ports: Ports, asset: str) -> None:
@@ -33,58 +51,34 @@ def finish_erasing(ports: Ports, asset: str) -> None:
     these could still write files. Raises Conflict if the store retains files: they are hidden until `sweep` can
     delete them.
     """
-    now, store = ports.clock.now(), ports.store()
+    now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        row = get_asset(connection, asset)
-        mine = sa.select(files.c.key).where(files.c.asset == asset)
-        keys = set(connection.scalars(mine))
-        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset))
-        its_uploads = (asset, *((job.id, *uploads_of(job)) if job else ()))
-        own = [prefix(row.organisation, upload) for upload in its_uploads]
-        others = sa.select(files.c.key).join(assets, assets.c.id == files.c.asset).where(assets.c.erased.is_(None))
-        used = set(connection.scalars(others.where(files.c.key.in_(mine))))
-        used.update(*(connection.scalars(others.where(*below(one))) for one in own))
-        started = sa.select(multiparts).where(multiparts.c.upload.in_(its_uploads), ~multiparts.c.completed)
-        unfinished = connection.execute(started).all()
-        document = None if row.record is None else erased_document(connection, row)
-        is_ingesting = inbox.is_ingested_again(connection, asset)
-    settled = (row.erased or 0.0) + settling_seconds(ports)
-    for part in unfinished:
-        store.abort_multipart(Bucket.BLOBS, part.key, part.multipart)
-    keys |= {key.removesuffix(".parts") for one in own for key in store.all_keys(Bucket.BLOBS, one)}
-    retained = set[str]()
-    if keys - used:
-        _reopen(ports, asset)
-        retained = store.delete(Bucket.BLOBS, [name for key in sorted(keys - used) for name in (key, parts_key(key))])
-    if document is not None:
-        journal.bury(ports, asset, document)
+        remains = _find_remains(connection, asset)
+    settled = (remains.row.erased or 0.0) + settling_seconds(ports)
+    retained = _delete_blobs(ports, remains)
+    if remains.document is not None:
+        journal.bury(ports, asset, remains.document)
     has_inbox = now >= settled or not ports.settings.inbox_url  # `govern` has no credentials for another cloud
     if has_inbox and (dropped := inbox.copy_of(ports, asset)):
         _reopen(ports, asset)
         ports.inbox().delete(dropped)
     if retained:
         with ports.catalogue.transaction() as connection:
-            connection.execute(assets.update().where(assets.c.id == asset).values(erase_again=now + _RETAINED_SECONDS))
+            _erase_again(connection, asset, now + _RETAINED_SECONDS)
         problem = f"{asset} is erased, but the store retains its files: they are hidden, and deleted when that ends"
         raise Conflict(problem, key=min(retained))
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, asset)
-        for upload in its_uploads:
-            forget_parts(connection, upload)
-        # A client of the Hub may have sent a file for an earlier version. Its row would still count as stored.
-        is_deleted = multiparts.c.key.in_(mine) & ~others.where(files.c.key == multiparts.c.key).exists()
-        connection.execute(multiparts.delete().where(is_deleted))
-        connection.execute(files.delete().where(files.c.asset == asset))
-        connection.execute(uploads.delete().where(uploads.c.id == asset))  # it lists the files too
-        inbox.forget_refusals(connection, asset)
-        again = None
+        _delete_rows(connection, asset, remains.uploads)
+        is_embedded = bool(ports.settings.data)
         if now < settled:
-            again = settled
-        elif is_ingesting or (ports.settings.data and not connection.scalar(sa.select(has_stage(asset, PURGED)))):
-            again = now + _RETRY_SECONDS
-        elif not ports.settings.data:
-            add_stage(connection, asset, ERASURE_COMPLETE, now)
-        connection.execute(assets.update().where(assets.c.id == asset).values(erase_again=again))
+            _erase_again(connection, asset, settled)
+        elif remains.is_ingested_again or (is_embedded and not connection.scalar(sa.select(has_stage(asset, PURGED)))):
+            _erase_again(connection, asset, now + _RETRY_SECONDS)
+        else:
+            if not is_embedded:  # there, the purge completes the erasure
+                add_stage(connection, asset, ERASURE_COMPLETE, now)
+            _erase_again(connection, asset, None)
 
 
 def settling_seconds(ports: Ports) -> float:
@@ -100,6 +94,65 @@ def add_stage(connection: sa.Connection, asset: str, stage: str, now: float, det
     """Add a stage, unless the asset has it."""
     if not connection.scalar(sa.select(has_stage(asset, stage))):
         connection.execute(stages.insert().values(asset=asset, stage=stage, at=now, detail=detail))
+
+
+def _find_remains(connection: sa.Connection, asset: str) -> _Remains:
+    row = get_asset(connection, asset)
+    keys = set(connection.scalars(_keys_of(asset)))
+    its_uploads = [asset]
+    job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset))
+    if job is not None:
+        its_uploads += [job.id, *uploads_of(job)]
+    shared_keys = set(connection.scalars(_KEYS_IN_USE.where(files.c.key.in_(_keys_of(asset)))))
+    for upload in its_uploads:
+        shared_keys.update(connection.scalars(_KEYS_IN_USE.where(*below(prefix(row.organisation, upload)))))
+    started = sa.select(multiparts).where(multiparts.c.upload.in_(its_uploads), ~multiparts.c.completed)
+    return _Remains(
+        row=row,
+        uploads=its_uploads,
+        keys=keys,
+        shared_keys=shared_keys,
+        unfinished=connection.execute(started).all(),
+        document=None if row.record is None else erased_document(connection, row),
+        is_ingested_again=inbox.is_ingested_again(connection, asset),
+    )
+
+
+def _delete_blobs(ports: Ports, remains: _Remains) -> set[str]:
+    """Delete the blobs that no other asset uses. Returns the keys of those that the store retains."""
+    store = ports.store()
+    for part in remains.unfinished:
+        store.abort_multipart(Bucket.BLOBS, part.key, part.multipart)
+    keys = set(remains.keys)
+    for upload in remains.uploads:
+        uploaded = store.all_keys(Bucket.BLOBS, prefix(remains.row.organisation, upload))
+        keys.update(key.removesuffix(".parts") for key in uploaded)
+    unused = sorted(keys - remains.shared_keys)
+    if not unused:
+        return set()
+    _reopen(ports, remains.row.id)
+    return store.delete(Bucket.BLOBS, [name for key in unused for name in (key, parts_key(key))])
+
+
+def _delete_rows(connection: sa.Connection, asset: str, its_uploads: Sequence[str]) -> None:
+    """Delete the rows that name the asset's files."""
+    for upload in its_uploads:
+        forget_parts(connection, upload)
+    # A client of the Hub may have sent a file for an earlier version. Its row would still count as stored.
+    is_in_use = _KEYS_IN_USE.where(files.c.key == multiparts.c.key).exists()
+    connection.execute(multiparts.delete().where(multiparts.c.key.in_(_keys_of(asset)), ~is_in_use))
+    connection.execute(files.delete().where(files.c.asset == asset))
+    connection.execute(uploads.delete().where(uploads.c.id == asset))  # it lists the files too
+    inbox.forget_refusals(connection, asset)
+
+
+def _keys_of(asset: str) -> sa.Select[Any]:
+    return sa.select(files.c.key).where(files.c.asset == asset)
+
+
+def _erase_again(connection: sa.Connection, asset: str, time: float | None) -> None:
+    """Set the time at which `sweep` repeats the erasure. None means never."""
+    connection.execute(assets.update().where(assets.c.id == asset).values(erase_again=time))
 
 
 def _reopen(ports: Ports, asset: str) -> None:
