@@ -36,6 +36,8 @@ from polyshare.operations.registration.register import queue_registration
 from polyshare.operations.registration.translations import was_translated
 from polyshare.ports import AssetState
 
+_MADE_BY_JOBS = (Kind.MODEL, Kind.TRANSLATION)
+
 
 @dataclass(frozen=True, slots=True)
 class Rebuilt:
@@ -96,55 +98,26 @@ def _restore(
     state: AssetState,
     now: float,
 ) -> None:
+    """Insert the rows of one asset, and replay its changes."""
     asset = registration["id"]
-    erased = registration.get("erased")
-    is_job = registration["kind"] in (Kind.MODEL, Kind.TRANSLATION)
-    values: dict[str, Any] = {name: registration[name] for name in PERMANENT}
-    values |= {
-        "state": State.QUEUED if is_job and not erased else State.REGISTERED,
-        "fields": {},
-        "access": registration.get("access"),
-        "record": bytes.fromhex(registration["record"]),
-        "address": registration["address"],
-        "anchored": now if state.code else None,
-        "revocation_anchored": now if any(state.revocation) else None,
-        "journalled": len(changes),
-        "erased": erased,
-        "erase_again": erased,
-    }
-    if erased:
-        values |= {"revoked": registration["revoked"], "revocation_reason": registration["revocation_reason"]}
-        values["outcome"] = registration["outcome"]
-        if is_job:
-            values["request"] = {"erased": True}
-            values["result_anchored"] = now if any(state.result) else None
-            values["state"] = State.FAILED if values["outcome"] == FAILED else _end(registration["kind"])
+    values = _common_values(registration, state, now) | {"journalled": len(changes)}
+    result_anchored = now if any(state.result) else None
+    result = None
+    if registration.get("erased"):
+        values |= _erased_values(registration, result_anchored)
     else:
-        values |= {
-            "salt": bytes.fromhex(registration["salt"]),
-            "content_root": bytes.fromhex(registration["content_root"]),
-            "fields": _fields(registration["metadata"]),
-            "metadata": registration["metadata"],
-            "request": registration["request"],
-        }
-    result = None if erased else _choose_result(changes, state)
+        values |= _content_values(registration)
+        result = _choose_result(changes, state)
     if result is not None:
-        values |= _result_values(registration, result, now if any(state.result) else None)
+        values |= _result_values(registration, result, result_anchored)
     connection.execute(assets.insert().values(**values))
-    search.index(connection, asset, values["fields"])
-    if not erased and (former := Metadata.from_json(registration["metadata"]).values().get(FORMER_ADDRESS)):
-        search.index(connection, asset, {FORMER_ADDRESS: former})
-    if result is not None:
-        search.index(connection, asset, _fields(result["metadata"]))
+    if not registration.get("erased"):
+        _index(connection, registration, result)
     for position, link in enumerate(registration["parents"]):
         connection.execute(parents.insert().values(asset=asset, position=position, **link))
-    _restore_files(connection, asset, [*registration["files"], *(result["files"] if result else ())])
-    for key in registration.get("idempotency", ()):
-        same = (idempotency.c.subject == key["subject"]) & (idempotency.c.key == key["key"])
-        connection.execute(idempotency.delete().where(same))  # `sweep` forgets keys, so an older asset can have it too
-        connection.execute(
-            idempotency.insert().values(**{**key, "request": bytes.fromhex(key["request"]), "asset": asset})
-        )
+    result_files = result["files"] if result else []
+    _restore_files(connection, asset, [*registration["files"], *result_files])
+    _restore_idempotency_keys(connection, asset, registration.get("idempotency", ()))
     if registration.get("drop"):
         connection.execute(inbox_drops.insert().values(asset=asset, problem="", **registration["drop"]))
     connection.execute(stages.insert().values(asset=asset, stage="rebuilt", at=now))
@@ -153,6 +126,61 @@ def _restore(
         aliases.restore(connection, row, move)
     for change in changes:
         _replay(connection, row, change)
+
+
+def _common_values(registration: Mapping[str, Any], state: AssetState, now: float) -> dict[str, Any]:
+    """The columns that an asset has whether it is erased or not."""
+    return {name: registration[name] for name in PERMANENT} | {
+        "access": registration.get("access"),
+        "record": bytes.fromhex(registration["record"]),
+        "address": registration["address"],
+        "anchored": now if state.code else None,
+        "revocation_anchored": now if any(state.revocation) else None,
+        "erased": registration.get("erased"),
+        "erase_again": registration.get("erased"),
+    }
+
+
+def _erased_values(registration: Mapping[str, Any], result_anchored: float | None) -> dict[str, Any]:
+    """The columns of an erased asset. Its document also has the outcome and the revocation."""
+    values = {name: registration[name] for name in ("revoked", "revocation_reason", "outcome")}
+    values |= {"state": State.REGISTERED, "fields": {}}
+    if registration["kind"] in _MADE_BY_JOBS:
+        values["request"] = {"erased": True}
+        values["result_anchored"] = result_anchored
+        values["state"] = State.FAILED if registration["outcome"] == FAILED else _end(registration["kind"])
+    return values
+
+
+def _content_values(registration: Mapping[str, Any]) -> dict[str, Any]:
+    """The columns of an asset that is not erased, before it has a result."""
+    return {
+        "state": State.QUEUED if registration["kind"] in _MADE_BY_JOBS else State.REGISTERED,
+        "salt": bytes.fromhex(registration["salt"]),
+        "content_root": bytes.fromhex(registration["content_root"]),
+        "fields": _fields(registration["metadata"]),
+        "metadata": registration["metadata"],
+        "request": registration["request"],
+    }
+
+
+def _index(connection: sa.Connection, registration: Mapping[str, Any], result: Mapping[str, Any] | None) -> None:
+    """Make an asset searchable by its fields, its address before a migration, and the fields of its result."""
+    asset = registration["id"]
+    search.index(connection, asset, _fields(registration["metadata"]))
+    if former := Metadata.from_json(registration["metadata"]).values().get(FORMER_ADDRESS):
+        search.index(connection, asset, {FORMER_ADDRESS: former})
+    if result is not None:
+        search.index(connection, asset, _fields(result["metadata"]))
+
+
+def _restore_idempotency_keys(connection: sa.Connection, asset: str, keys: Iterable[Mapping[str, Any]]) -> None:
+    for key in keys:
+        same = (idempotency.c.subject == key["subject"]) & (idempotency.c.key == key["key"])
+        connection.execute(idempotency.delete().where(same))  # `sweep` forgets keys, so an older asset can have it too
+        connection.execute(
+            idempotency.insert().values(**{**key, "request": bytes.fromhex(key["request"]), "asset": asset})
+        )
 
 
 def _fields(document: dict[str, Any]) -> dict[str, Any]:

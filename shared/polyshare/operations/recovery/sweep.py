@@ -151,7 +151,9 @@ def _recover_jobs(ports: Ports) -> None:
         if state is not None and state.state is RunState.GONE and not is_silent:
             return  # its report may be on its way
         if row.attempt >= ATTEMPTS:
-            detail = row.log_tail.strip() if row.log_tail.startswith("waiting: ") else state.detail if state else ""
+            detail = state.detail if state else ""
+            if row.log_tail.startswith("waiting: "):
+                detail = row.log_tail.strip()
             suffix = f" ({detail})" if detail else ""
             fail(ports, row.id, f"the runner lost this job {row.attempt} times{suffix}: see polyshare doctor")
         else:
