@@ -249,29 +249,20 @@ def _part_of(row: Asset) -> str:
 
 
 def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Contents) -> dict[str, Any]:
-    before = None
-    version = None
+    """Build an asset's record. Returns it with the other columns that never change afterwards."""
+    fields = {**row.fields, "kind": row.kind.label, "organisation": row.organisation, "registrant": row.owner}
+    before, version = None, None
     if row.name is not None:
-        before = last_version(connection, row.organisation, row.name)
-        if before is not None and before.owner != row.owner:
-            check_still_admitted(connection, row.owner, row.organisation, row.name, ports.clock.now())
-        if row.supersedes is not None and row.supersedes != (before.id if before else ""):
-            raise Conflict(f"{row.organisation}/{row.name} has a newer version by now: start from that one")
+        before = _version_before(connection, ports, row, row.name)
         version = before.version + 1 if before else 1
+        fields |= {"name": row.name, "version": version}
     request = row.request
     if request is not None:
         request = {**request, "source": contents.root.hex() if contents.files else None}
         content_root = sha256(rfc8785.dumps(request)).digest()
     else:
         content_root = contents.root
-    fields = {
-        **row.fields,
-        "kind": row.kind.label,
-        "organisation": row.organisation,
-        "registrant": row.owner,
-        **({"name": row.name, "version": version} if row.name else {}),
-        **({"files": contents.files, "bytes": contents.size} if request is None else {}),
-    }
+        fields |= {"files": contents.files, "bytes": contents.size}
     sealed = Metadata.seal(fields, ports.random.bytes)
     salt = ports.random.bytes(32)
     record = Record(
@@ -295,6 +286,17 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
         "record": record,
         "address": "0x" + address.hex(),
     }
+
+
+def _version_before(connection: sa.Connection, ports: Ports, row: Asset, name: str) -> sa.Row[Any] | None:
+    """The version that an asset supersedes. Raises if a version that came since its declaration forbids that."""
+    before = last_version(connection, row.organisation, name)
+    if before is not None and before.owner != row.owner:
+        check_still_admitted(connection, row.owner, row.organisation, name, ports.clock.now())
+    newest = before.id if before else ""
+    if row.supersedes not in (None, newest):
+        raise Conflict(f"{row.organisation}/{name} has a newer version by now: start from that one")
+    return before
 
 
 def _check_reused(connection: sa.Connection, asset: str, reused: Mapping[str, str]) -> None:

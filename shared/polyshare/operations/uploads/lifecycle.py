@@ -146,22 +146,18 @@ def collect(
     """
     store = ports.store()
     there = inline if len(inline) + len(reused) == len(manifest.entries) else stored_keys(ports, organisation, upload)
-    names: dict[str, sa.Row[Any]] = {}
-    if any(entry.digest.parts > 1 for entry in manifest.entries):
-        with ports.catalogue.reading() as connection:
-            names = {r.key: r for r in connection.execute(sa.select(multiparts).where(multiparts.c.upload == upload))}
+    started = _multiparts_of(ports, upload, manifest)
     stored, absent = [], []
     for entry in manifest.entries:
-        key = reused.get(entry.path) or key_of(organisation, upload, entry.path, entry.size, entry.digest.sha256.hex())
-        stored.append(Stored(entry, key))
         if entry.path in reused:
+            stored.append(Stored(entry, reused[entry.path]))
             continue
-        if entry.digest.parts == 1:
-            if key in there:
-                stored[-1] = Stored(entry, there[key])
-            else:
-                absent.append(entry.path)
-        elif key not in names or not (names[key].completed or complete_multipart(ports, names[key], entry)):
+        key = key_of(organisation, upload, entry.path, entry.size, entry.digest.sha256.hex())
+        if entry.digest.parts == 1 and key in there:
+            stored.append(Stored(entry, there[key]))
+        elif entry.digest.parts > 1 and _complete(ports, started.get(key), entry):
+            stored.append(Stored(entry, key))
+        else:
             absent.append(entry.path)
     if absent:
         raise Conflict(f"{len(absent)} files are not uploaded yet, including {absent[0][:200]!r}", missing=absent[:100])
@@ -170,6 +166,21 @@ def collect(
             store.put(Bucket.BLOBS, parts_key(item.key), json.dumps([p.hex() for p in item.entry.parts]).encode())
     store.flush(Bucket.BLOBS)  # before the catalogue says that they are there
     return stored
+
+
+def _multiparts_of(ports: Ports, upload: str, manifest: Manifest) -> dict[str, sa.Row[Any]]:
+    """The multipart uploads that were started for a manifest, by key."""
+    if not any(entry.digest.parts > 1 for entry in manifest.entries):
+        return {}
+    with ports.catalogue.reading() as connection:
+        return {row.key: row for row in connection.execute(sa.select(multiparts).where(multiparts.c.upload == upload))}
+
+
+def _complete(ports: Ports, multipart: sa.Row[Any] | None, entry: Entry) -> bool:
+    """Complete a file's multipart upload, unless that is done. Returns False if it is not started or lacks parts."""
+    if multipart is None:
+        return False
+    return bool(multipart.completed) or complete_multipart(ports, multipart, entry)
 
 
 def close(connection: sa.Connection, upload: str) -> None:

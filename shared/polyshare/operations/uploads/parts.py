@@ -47,22 +47,25 @@ def sign_parts(
     started = start_multiparts(ports, upload, {w.key for w in multipart})
     fix_parts(ports, upload, multipart)
     sizes = {key: store.list_parts(Bucket.BLOBS, key, name) for key, name in started.items()}
-    signed: list[SignedUrl | None] = []
-    for w in wanted:
-        if (
-            w is None
-            or w.key in completed
-            or (w.key in sizes and sizes[w.key].get(w.part) == part_range(w.size, w.part)[1])
-            or (earlier and w.key in started and earlier.copy(w.path, w.key, started[w.key], w.part, w.sha256))
-        ):
-            signed.append(None)
-            continue
+
+    def is_stored(w: Wanted) -> bool:
+        """Whether the store has the part, if need be after copying it from an earlier upload."""
+        if w.key in completed:
+            return True
+        if w.key not in started:
+            return False
+        if sizes[w.key].get(w.part) == part_range(w.size, w.part)[1]:
+            return True
+        return earlier is not None and earlier.copy(w.path, w.key, started[w.key], w.part, w.sha256)
+
+    def sign(w: Wanted) -> SignedUrl:
         if w.key in started:
             request = store.sign_part(Bucket.BLOBS, w.key, started[w.key], w.part, sha256=w.sha256, seconds=seconds)
         else:
             request = store.sign_put(Bucket.BLOBS, w.key, sha256=w.sha256, seconds=seconds)
-        signed.append(SignedUrl(request.url, dict(request.headers)))
-    return signed
+        return SignedUrl(request.url, dict(request.headers))
+
+    return [None if w is None or is_stored(w) else sign(w) for w in wanted]
 
 
 def forget_parts(connection: sa.Connection, upload: str) -> None:
