@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from polyshare.api import hub as bodies
 from polyshare.operations.access import organisation_of
-from polyshare.operations.hub import commits
 from polyshare.web.hub import history
 from polyshare.web.hub.function import HubFunction
 from polyshare.web.hub.queries import CommitsQuery, PartQuery, ReadQuery, SearchQuery, WriteQuery
@@ -57,14 +57,14 @@ function = HubFunction(
         Route("DELETE", _REPOSITORY + "/tag/{revision}", history.delete_tag, {200: Content}),
         _get("/{org}/{name}/resolve/{revision}/{path:path}", resolve),
         _get("/{kind}/{org}/{name}/resolve/{revision}/{path:path}", resolve),
-        _post("/api/repos/create", create, commits.Create),
+        _post("/api/repos/create", create, bodies.Create),
         _post("/api/validate-yaml", validate_yaml, dict, auth="anyone"),
-        _post(_REPOSITORY + "/preupload/{revision}", preupload, commits.Preupload),
+        _post(_REPOSITORY + "/preupload/{revision}", preupload, bodies.Preupload),
         _get(_REPOSITORY + "/xet-write-token/{revision}", no_xet),
-        *(_post(kind + _LFS + "/batch", start_uploads, commits.Batch) for kind in ("", "/{kind}")),
+        *(_post(kind + _LFS + "/batch", start_uploads, bodies.Batch) for kind in ("", "/{kind}")),
         Route("PUT", PARTS, put_part, {200: Content}, auth="anyone", query=PartQuery, file="*", admit=admit_part),
         *(_post(kind + _LFS + "/sent", sent, dict, auth="anyone") for kind in ("", "/{kind}")),
-        *(_post(kind + _LFS + "/verify", verify, commits.Object) for kind in ("", "/{kind}")),
+        *(_post(kind + _LFS + "/verify", verify, bodies.Object) for kind in ("", "/{kind}")),
         _post(
             _REPOSITORY + "/commit/{revision}",
             commit,

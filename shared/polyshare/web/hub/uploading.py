@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from urllib.parse import urlencode
 
+from polyshare.api.hub import Create
 from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain.assets import Visibility
 from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.operations.hub import commits
+from polyshare.operations.hub import commits, large_files, reservations
 from polyshare.operations.hub import parts as hub_parts
+from polyshare.operations.hub.changes import is_left_out
 from polyshare.operations.storage.room import check_room
 from polyshare.web.hub.gitignore import GitIgnore
 from polyshare.web.hub.protocol import as_json, endpoint, named, url_of, warning
@@ -24,9 +26,9 @@ _SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files 
 
 def create(call: Call) -> Answer:
     """Reserve a name."""
-    body: commits.Create = call.body
+    body: Create = call.body
     public = body.visibility == "public" or body.private is False
-    name, is_new = commits.create(
+    name, is_new = reservations.create(
         call.ports,
         call.caller,
         f"{body.type or 'model'}s",
@@ -46,17 +48,17 @@ def validate_yaml(call: Call) -> Answer:
 def preupload(call: Call) -> Answer:
     """How to send each file: in the commit, or before it."""
     kind, name = named(call)
-    base = commits.newest(call.ports, call.caller, kind, name)
+    base = reservations.newest(call.ports, call.caller, kind, name)
     files, ignored, rules = [], [], GitIgnore(call.body.gitIgnore or "")
     changed = 0  # bytes; a file of the same size may be unchanged, and large files are checked with their batch
     for file in call.body.files:
-        if commits.is_left_out(file.path) or rules.ignores(file.path):
+        if is_left_out(file.path) or rules.ignores(file.path):
             ignored.append(file.path)
             files.append({"path": file.path, "uploadMode": "regular", "shouldIgnore": True, "oid": None})
             continue
         is_large = file.size > LARGEST_FILE or file.path.endswith(_SENT_FIRST)
         known, mode = base.files.get(check_path(file.path)), "lfs" if is_large else "regular"
-        oid = commits.checked_sha256(base, known) if known and mode == "lfs" else None
+        oid = large_files.checked_sha256(base, known) if known and mode == "lfs" else None
         files.append({"path": file.path, "uploadMode": mode, "shouldIgnore": False, "oid": oid})
         if mode == "regular" and (known is None or known.size != file.size):
             changed += file.size
@@ -69,7 +71,7 @@ def start_uploads(call: Call) -> Answer:
     kind, name = named(call)
     wanted = list({one.oid: one for one in call.body.objects}.values())  # clients list a file once for each path
     here, objects = url_of(call, kind, name) + ".git/info/lfs/objects", []
-    all_tickets = commits.start_uploads(call.ports, call.caller, kind, name, wanted)
+    all_tickets = large_files.start_uploads(call.ports, call.caller, kind, name, wanted)
     for one, tickets in zip(wanted, all_tickets, strict=True):
         parts = [f"{endpoint(call)}{PARTS}?{urlencode({'ticket': ticket})}" for ticket in tickets]
         header = {f"{number:05}": url for number, url in enumerate(parts, 1)} | {"chunk_size": str(part_size(one.size))}
@@ -97,7 +99,7 @@ def sent(call: Call) -> Answer:
 
 def verify(call: Call) -> Answer:
     """Check a file in the store."""
-    commits.check(call.ports, call.caller, *named(call), call.body)
+    large_files.check(call.ports, call.caller, *named(call), call.body)
     return Answer(200, as_json({}))
 
 
