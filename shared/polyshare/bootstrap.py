@@ -1,4 +1,7 @@
-"""The composition root: builds the ports from settings, each on first use."""
+"""The composition root: builds the ports from settings, each on first use.
+
+An adapter that only some requests need is also imported on first use, so that functions start faster.
+"""
 
 from __future__ import annotations
 
@@ -8,19 +11,25 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from polyshare.api import InboxCredentials
+from polyshare.catalogue import Catalogue
+from polyshare.catalogue.relay import Relay, gather
 from polyshare.context import Ports
 from polyshare.disk.private_files import read_secret
 from polyshare.errors import Misconfigured
-from polyshare.ports import Bus, Inbox, Ledger, Store
+from polyshare.events import BrokerBus, HttpBus
+from polyshare.ports import Bucket, Bus, Inbox, Ledger, Store
 from polyshare.settings import Settings
+from polyshare.store.disk import free_bytes
 from polyshare.telemetry import logs
+from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.access.auth import Authenticator, Issuer
 from polyshare.web.access.request_counter import RequestCounter
 
 if TYPE_CHECKING:
-    from polyshare.api import InboxCredentials
     from polyshare.jobs.job import Runner
     from polyshare.store.keys import RoleCredentials, StaticCredentials
     from polyshare.store.s3 import S3Store
@@ -54,11 +63,6 @@ def close() -> None:
 
 def build(settings: Settings) -> Ports:
     """Raises Misconfigured."""
-    from polyshare.catalogue import Catalogue
-    from polyshare.catalogue.relay import Relay, gather
-    from polyshare.store.disk import free_bytes
-    from polyshare.telemetry.opentelemetry import Telemetry
-
     relay, telemetry = Relay(), Telemetry(os.environ)
     store = cache(lambda: open_store(settings))
     catalogue = Catalogue(settings.database, pool=settings.database_pool)
@@ -113,8 +117,6 @@ def _issuers(settings: Settings) -> list[Issuer]:
 
 
 def _bus(settings: Settings) -> Bus:
-    from polyshare.events import BrokerBus, HttpBus
-
     def token() -> str:
         return read_secret(settings.event_token_file, "event_token_file")
 
@@ -124,7 +126,6 @@ def _bus(settings: Settings) -> Bus:
 
 
 def open_store(settings: Settings) -> S3Store:
-    from polyshare.ports import Bucket
     from polyshare.store.s3 import S3Store
 
     return S3Store(
@@ -180,8 +181,6 @@ def _runner(settings: Settings) -> Runner:
         api = KubernetesApi.of_service_account(*access)
         return ArgoRunner(api, gpu_types=settings.gpu_types, volumes=settings.runner_volumes)
     if settings.runner == "local":
-        from pathlib import Path
-
         from polyshare.jobs.local import LocalRunner
 
         return LocalRunner(Path(settings.runner_spool))
@@ -206,8 +205,6 @@ def _inbox_credentials(settings: Settings, organisation: str) -> InboxCredential
         return inbox_session(settings, _keys(settings), organisation)
     if not settings.data:
         raise Misconfigured("inbox credentials need a role: set POLYSHARE_INBOX_ROLE (docs/deploy.md)")
-    from pathlib import Path
-
     from polyshare.stack.seaweedfs.inbox_keys import inbox_credentials
 
     return inbox_credentials(Path(settings.data), settings, organisation)

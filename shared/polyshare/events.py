@@ -174,6 +174,7 @@ class HttpBus:
         self._client: Any = None
 
     def publish(self, sent: Sequence[Event]) -> list[bool]:
+        # The buses import httpx on first use: it slows the start of functions that never send an event.
         import httpx
 
         if self._client is None:

@@ -19,6 +19,7 @@ from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import Entry, check_path
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
+from polyshare.ledger.record import trust_root
 from polyshare.operations.access import find, has_address, organisation_of
 from polyshare.operations.reading import fetch_asset as fetch
 from polyshare.operations.reading.prove import contract
@@ -30,6 +31,8 @@ from polyshare.operations.registration.reserve import details_of, is_reserved, r
 from polyshare.operations.registration.staging import Staging
 from polyshare.operations.rule import readable
 from polyshare.operations.storage.room import check_room
+from polyshare.verify import Report
+from polyshare.verify.steps import Steps
 
 KINDS: dict[mlaas.Type, Kind] = {
     "dataset": Kind.DATASET,
@@ -254,10 +257,6 @@ def verify(ports: Ports, caller: Caller, address: str, res_hash: str, type: str 
 
     Raises NotFound, Erased, Invalid.
     """
-    from polyshare.ledger.record import trust_root
-    from polyshare.verify import Report
-    from polyshare.verify.steps import Steps
-
     wanted = hash_of(res_hash)
     row = at_address(ports, caller, address, type)
     document = fetch.document(ports, caller, row.id)

@@ -150,6 +150,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -
 
 def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:
     """Whether a training uses the CUDA 13 wheels of its environment. Its own packages can replace PyTorch."""
+    # Imported here because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.cuda import uses_cuda_13
 
     if not uses_cuda_13((asset.request or {}).get("environment", "")):

@@ -104,6 +104,7 @@ def _encrypted(key: str, tokens: _Tokens) -> bytes:
 
 
 def _cipher(key: str) -> Any:
+    # Imported on first use, so that functions start faster.
     from cryptography.fernet import Fernet
 
     return Fernet(key.removeprefix(PREFIX) + "=")

@@ -24,6 +24,7 @@ BROWSER_SECONDS, INVITATION_SECONDS = 120.0, 7 * 86_400.0
 
 def offer(ports: Ports, token: str, seconds: float) -> str:
     """The code for a link that signs in with this token once, within `seconds`."""
+    # Imported on first use, so that functions start faster.
     from cryptography.fernet import Fernet
 
     code = base64.urlsafe_b64encode(ports.random.bytes(32))

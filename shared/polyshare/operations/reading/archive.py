@@ -16,11 +16,12 @@ from polyshare.operations.reading import content
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.status import status
+from polyshare.operations.registration.translations import was_translated
+from polyshare.verify.versions import outcome_nodes
 
 
 def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetDocument, int, Iterator[bytes]]:
     """The document, and the archive's size and pieces. Raises as `open_content`, and Unavailable until it is ready."""
-    from polyshare.verify.versions import outcome_nodes
 
     def result_of(version: str) -> RelativeResult | None:
         try:
@@ -44,8 +45,6 @@ def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetD
 
 def translation_of(ports: Ports, caller: Caller, reference: str) -> str:
     """The id of a model's translation. Raises Unavailable while one is expected, otherwise Conflict."""
-    from polyshare.operations.registration.translations import was_translated
-
     asset, translates = _finished(ports, caller, reference)
     with ports.catalogue.reading() as connection:
         if translates and not was_translated(connection, asset):

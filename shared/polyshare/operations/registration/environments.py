@@ -38,6 +38,7 @@ def pin(ports: Ports, caller: Caller, image: str) -> str:
 
 def pin_current(ports: Ports, image: str) -> str:
     """As `pin`, without the environments of earlier releases. Raises Invalid for a registry that is not permitted."""
+    # This file imports the sandbox late because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.environment import check_pull, resolve
 
     if ports.settings.image_registries is None:

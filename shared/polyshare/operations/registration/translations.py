@@ -169,7 +169,8 @@ def _request(
     body: Translate, translator: Translator, inputs: Mapping[str, Asset], limits: Mapping[str, Any]
 ) -> dict[str, Any]:
     """The job's request, to which the translation's record commits. It leaves out the options that are not set."""
-    from polyshare.sandbox.environment import resolve  # it imports httpx, which slows a function's start
+    # Imported here because it loads httpx, which slows the start of a function.
+    from polyshare.sandbox.environment import resolve
 
     request: dict[str, Any] = {
         "schema": "polyshare/translation/1",

@@ -112,6 +112,7 @@ class Authenticator:
         return caller if expires > now and authorization[:7].lower() == "bearer " else None
 
     def _check(self, token: str, now: float) -> tuple[float, Login]:
+        # This file imports joserfc and httpx late: they slow a function's start, and many requests have no JWT.
         from joserfc import jws, jwt
         from joserfc.errors import JoseError
 

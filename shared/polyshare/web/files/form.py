@@ -8,6 +8,8 @@ from email.parser import HeaderParser
 from email.utils import collapse_rfc2231_value
 from itertools import groupby
 
+from python_multipart.multipart import MultipartParser, MultipartState, parse_options_header
+
 from polyshare.errors import Invalid, TooLarge
 from polyshare.web.files.streams import SIGNED_UPLOADS
 
@@ -46,8 +48,6 @@ def form_parts(headers: Mapping[str, str], body: Iterator[bytes]) -> Iterator[Fo
 
 def _parse(content_type: str, body: Iterator[bytes]) -> Iterator[tuple[int, bytes, bytes]]:
     """Pieces of content, each with the number and the headers of its part. A part has at least one."""
-    from python_multipart.multipart import MultipartParser, MultipartState, parse_options_header
-
     boundary = parse_options_header(content_type)[1].get(b"boundary")
     if not boundary:
         raise Invalid("the content-type of the form has no boundary: let your client set this header")

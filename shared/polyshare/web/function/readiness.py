@@ -11,9 +11,12 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from polyshare.catalogue.migrate import revision_of
+from polyshare.catalogue.tables import REVISION
 from polyshare.context import Ports
 from polyshare.disk.private_files import read_secret
 from polyshare.errors import Misconfigured, PolyshareError
+from polyshare.ledger.record import trust_root
 
 CACHE_SECONDS = 2.0
 _log = logging.getLogger("polyshare")
@@ -57,9 +60,6 @@ class Readiness:
 
 def _database(ports: Ports) -> None:
     """Raises Misconfigured if the tables are too old. Newer ones are fine: migrations run before a rollout."""
-    from polyshare.catalogue.migrate import revision_of
-    from polyshare.catalogue.tables import REVISION
-
     with ports.catalogue.reading() as connection:
         found = revision_of(connection)
     if found is None or found < REVISION:
@@ -70,8 +70,6 @@ def _database(ports: Ports) -> None:
 
 
 def _trust_root(ports: Ports) -> None:
-    from polyshare.ledger.record import trust_root
-
     trust_root(ports.settings.trust_root)
 
 

@@ -18,6 +18,7 @@ def card_html(ports: Ports, caller: Caller, asset: str, paths: Container[str]) -
     path = next((name for name in CARD_NAMES if name in paths), None)
     if path is None:
         return ""
+    # Imported on first use, so that functions start faster.
     from markdown_it import MarkdownIt
 
     card = Card.read(read_file(ports, caller, asset, path, limit=MAX_CARD_BYTES))

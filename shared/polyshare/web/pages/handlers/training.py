@@ -73,6 +73,7 @@ def start_training(call: Call) -> Answer:
 
 
 def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str = "") -> Page:
+    # Imported here because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.environment import names
 
     images = [f"uv:{name}" for name in names() if not name.startswith(("gate", "translator", "trainer"))]
