@@ -13,43 +13,31 @@ from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.listing import MAX_PAGE, listing
 from polyshare.operations.storage.usage import usage as usage_of
 from polyshare.web.function import ApiFunction
-from polyshare.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query
+from polyshare.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
 
 _FIELD = " *[A-Za-z0-9_.-][A-Za-z0-9_ .-]{0,99}"
+_CONDITION = f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"
 
 
 class SearchQuery(Query, frozen=True):
     q: Annotated[str, Meta(min_length=1, max_length=100, description="part of the name")] = ""
-    kind: Annotated[
-        str, Meta(description="kind of asset", extra_json_schema={"enum": [kind.label for kind in Kind]})
-    ] = ""
+    kind: Annotated[str, documented("kind of asset", enum=[kind.label for kind in Kind])] = ""
     organisation: Organisation = ""
-    name: Annotated[str, Meta(description="name without its organisation", extra_json_schema={"pattern": api.NAME})] = (
-        ""
-    )
+    name: Annotated[str, documented("name without its organisation", pattern=api.NAME)] = ""
     cursor: Cursor = ""
     limit: Annotated[int, Meta(ge=0, le=MAX_PAGE, description="maximum number of entries on a page")] = 50
     where: Annotated[
         str,
-        Meta(
-            description="conditions on metadata, metrics and parameters, such as accuracy>0.9; comma-separated",
-            extra_json_schema={"pattern": f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"},
+        documented(
+            "conditions on metadata, metrics and parameters, such as accuracy>0.9; comma-separated", pattern=_CONDITION
         ),
     ] = ""
     sort: Annotated[
-        str,
-        Meta(
-            description="a number in the metadata; the largest comes first",
-            extra_json_schema={"pattern": f"^{_FIELD}(:asc)?$"},
-        ),
+        str, documented("a number in the metadata; the largest comes first", pattern=f"^{_FIELD}(:asc)?$")
     ] = ""
-    show: Annotated[
-        str, Meta(description="metadata fields to show; comma-separated", extra_json_schema={"pattern": f"^{_FIELD}$"})
-    ] = ""
-    sha256: Annotated[
-        str, Meta(description="SHA-256 of one of the files", extra_json_schema={"pattern": "^[0-9a-f]{64}$"})
-    ] = ""
+    show: Annotated[str, documented("metadata fields to show; comma-separated", pattern=f"^{_FIELD}$")] = ""
+    sha256: Annotated[str, documented("SHA-256 of one of the files", pattern="^[0-9a-f]{64}$")] = ""
 
     def shown_fields(self) -> list[str]:
         """The names in `show`. Raises Invalid if there are too many."""

@@ -2,8 +2,6 @@
 
 from typing import Annotated
 
-from msgspec import Meta
-
 from polyshare import api
 from polyshare.operations.governance import aliases, attestations, recall, tokens
 from polyshare.operations.governance import govern as operations
@@ -11,15 +9,13 @@ from polyshare.operations.governance.impact import impact as impact_of
 from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
 from polyshare.web.function import ApiFunction
-from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query
+from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
 
 
 class AuditQuery(Query, frozen=True):
     organisation: Organisation = ""
-    asset: Annotated[
-        str, Meta(min_length=1, description="UUID, org/name or org/name@version", extra_json_schema={"maxLength": 200})
-    ] = ""
+    asset: Annotated[str, documented("UUID, org/name or org/name@version", minLength=1, maxLength=200)] = ""
     cursor: Cursor = ""
 
 

@@ -7,8 +7,6 @@ from collections.abc import Iterator
 from typing import Annotated, Any
 from urllib.parse import quote
 
-from msgspec import Meta
-
 from polyshare.api import mlaas as bodies
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
@@ -16,21 +14,15 @@ from polyshare.operations import mlaas as operations
 from polyshare.operations.reading.content import archive, open_content, read
 from polyshare.web.files.form import form_parts
 from polyshare.web.function import BasicAuthFunction
-from polyshare.web.query import Query
+from polyshare.web.query import Query, documented
 from polyshare.web.route import Answer, Call, Content, Route
 
 
 class VerifyQuery(Query, frozen=True):
-    res_hash: Annotated[
-        str,
-        Meta(description="the hash to compare, as 64 hex digits", extra_json_schema={"minLength": 64, "maxLength": 80}),
-    ] = ""
+    res_hash: Annotated[str, documented("the hash to compare, as 64 hex digits", minLength=64, maxLength=80)] = ""
     type: Annotated[
         str,
-        Meta(
-            description="type of asset, as the original platform calls it",
-            extra_json_schema={"enum": ["model", "model_unverified", "dataset"]},
-        ),
+        documented("type of asset, as the original platform calls it", enum=["model", "model_unverified", "dataset"]),
     ] = ""
 
 

@@ -14,13 +14,12 @@ from polyshare.web.threads import in_thread
 
 _POLL_SECONDS = 0.2
 _NO_CURSOR = -1
+_Since = Annotated[int, Meta(ge=0, le=LARGEST_INTEGER, description="the cursor of the last known status")]
 
 
 class StatusQuery(Query, frozen=True):
     wait: Wait = 0
-    since: Annotated[int, Meta(ge=0, le=LARGEST_INTEGER, description="the cursor of the last known status")] = (
-        _NO_CURSOR
-    )
+    since: _Since = _NO_CURSOR
 
 
 async def get(call: Call) -> Answer:

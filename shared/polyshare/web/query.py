@@ -6,8 +6,7 @@ For example:
         limit: Annotated[int, Meta(ge=0, le=100, description="maximum number of entries")] = 50
         cursor: Cursor = ""
 
-`read_query` checks the range of a number and the maximum length of a text. A rule in `extra_json_schema` only
-appears in the OpenAPI document: the operation checks it, and has a more helpful message.
+`read_query` checks the range of a number and the maximum length of a text. Other rules are only `documented`.
 """
 
 from __future__ import annotations
@@ -28,8 +27,14 @@ from polyshare.errors import Invalid
 LARGEST_INTEGER = 2**53 - 1  # JavaScript can't represent larger ones exactly
 _NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 
+
+def documented(description: str, **rules: object) -> Meta:
+    """Describe a text with rules of JSON Schema that the operation checks, because it has more helpful messages."""
+    return Meta(description=description, extra_json_schema=rules)
+
+
 Cursor = Annotated[str, Meta(min_length=1, description="the cursor of the previous page")]
-Organisation = Annotated[str, Meta(description="organisation", extra_json_schema={"pattern": NAME})]
+Organisation = Annotated[str, documented("organisation", pattern=NAME)]
 Wait = Annotated[float, Meta(ge=0, le=30, description="seconds to wait for a change")]
 
 

@@ -9,14 +9,14 @@ import pytest
 from msgspec import Meta, field
 
 from polyshare.errors import Invalid
-from polyshare.web.query import Query, Wait, read_query
+from polyshare.web.query import Query, Wait, documented, read_query
 
 
 class Example(Query, frozen=True):
     text: Annotated[str, Meta(max_length=3, description="a text")] = "a"
     count: Annotated[int, Meta(ge=0, le=100)] = -1
     wait: Wait = 0
-    colour: Annotated[str, Meta(extra_json_schema={"enum": ["red"]})] = field(name="colour[]", default="")
+    colour: Annotated[str, documented("a colour", enum=["red"])] = field(name="colour[]", default="")
 
 
 def read(query: str, **options: bool) -> Example:

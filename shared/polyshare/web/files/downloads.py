@@ -9,13 +9,11 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Annotated
 from urllib.parse import quote
 
-from msgspec import Meta
-
 from polyshare.api import AssetDocument
 from polyshare.errors import Unavailable
 from polyshare.operations.reading.archive import proven_archive
 from polyshare.operations.reading.content import open_file, read
-from polyshare.web.query import Query, Wait
+from polyshare.web.query import Query, Wait, documented
 from polyshare.web.route import Answer, Call, Content
 from polyshare.web.threads import in_thread
 
@@ -25,11 +23,7 @@ _POLL_SECONDS = 0.5
 
 class FileQuery(Query, frozen=True):
     part: Annotated[
-        str,
-        Meta(
-            description="the asset's files, its training code, or its job's logs",
-            extra_json_schema={"enum": ["main", "source", "report"]},
-        ),
+        str, documented("the asset's files, its training code, or its job's logs", enum=["main", "source", "report"])
     ] = "main"
 
 
