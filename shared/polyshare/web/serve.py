@@ -16,6 +16,7 @@ from types import FrameType
 from typing import Any
 
 import uvicorn
+from functions_framework.aio import create_asgi_app
 
 from polyshare import bootstrap
 from polyshare.errors import Misconfigured, PolyshareError
@@ -34,8 +35,6 @@ def main() -> int:
     except PolyshareError as error:
         log.error(error.message)
         return 78  # EX_CONFIG
-    from functions_framework.aio import create_asgi_app
-
     make: Callable[[str, str, str], Any] = create_asgi_app
     config = uvicorn.Config(
         make(function, str(source(function)), "http"),
