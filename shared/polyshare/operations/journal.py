@@ -90,7 +90,9 @@ def live_files(registration: Mapping[str, Any], changes: Sequence[Mapping[str, A
     if is_erased(registration, changes):
         return []
     results = [change for change in changes if change["change"] == "result"]
-    found = [*registration["files"], *(results[-1]["files"] if results else ())]
+    found = list(registration["files"])
+    if results:
+        found += results[-1]["files"]
     for repair in (change for change in changes if change["change"] == REPAIR):
         found = [{**file, "key": repair["intact"]} if file["key"] == repair["damaged"] else file for file in found]
     return found

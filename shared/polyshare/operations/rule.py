@@ -78,11 +78,10 @@ def ways_to_read(caller: Caller, now: float) -> list[sa.ColumnElement[bool]]:
     """Conditions that an index can answer in order of time. Each readable asset meets at least one of them."""
     member = sorted(caller.organisations)
     granted = sa.select(grants.c.asset).where(granted_to(member, now))
-    return [
-        assets.c.visibility == Visibility.PUBLIC,
-        *(assets.c.organisation == name for name in member),
-        *([assets.c.id.in_(granted), translates(granted)] if member else []),
-    ]
+    ways = [assets.c.visibility == Visibility.PUBLIC, *(assets.c.organisation == name for name in member)]
+    if member:
+        ways += [assets.c.id.in_(granted), translates(granted)]
+    return ways
 
 
 def governable(caller: Caller, now: float) -> sa.ColumnElement[bool]:

@@ -138,14 +138,19 @@ def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -
     sealed = sa.select(assets.c.metadata).where(assets.c.id.in_(linked), assets.c.metadata.is_not(None))
     count = sum(int(Metadata.from_json(one).values().get("files") or 0) for one in connection.scalars(sealed))
     copies = 4 if row.action is Action.TRANSLATE else 1  # of the model, in each format that it goes through
-    return {
+    needs = {
         "organisation": asset.organisation,
-        **({"cpus": str(limits.cpus)} if "cpus" in chosen else {"useful_cpus": str(useful)}),
         "gpus": str(limits.gpus),
         "gpu_type": request.get("gpu_type", ""),
-        **({"cuda": "13"} if limits.gpus and _needs_cuda_13(connection, asset) else {}),
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),
     }
+    if "cpus" in chosen:
+        needs["cpus"] = str(limits.cpus)
+    else:
+        needs["useful_cpus"] = str(useful)
+    if limits.gpus and _needs_cuda_13(connection, asset):
+        needs["cuda"] = "13"
+    return needs
 
 
 def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:

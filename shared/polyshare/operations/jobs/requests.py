@@ -150,7 +150,10 @@ def inputs_of(request: Mapping[str, Any]) -> dict[str, str]:
 
     They reveal nothing about an asset to callers without read access.
     """
-    return {**request.get("inputs", {}), **({"source": request["source"]} if request.get("source") else {})}
+    inputs = dict(request.get("inputs", {}))
+    if request.get("source"):
+        inputs["source"] = request["source"]
+    return inputs
 
 
 def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: float) -> list[tuple[Asset, str]]:

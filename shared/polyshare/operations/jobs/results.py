@@ -250,8 +250,9 @@ def _accept(
         "outcome": body.outcome,
         "files": len(manifest.entries),
         "bytes": manifest.size,
-        **({"reason": reason} if reason else {}),
     }
+    if reason:
+        fields["reason"] = reason
     with ports.catalogue.transaction() as connection:
         if _was_accepted(connection, row, body, digest):
             return

@@ -356,7 +356,9 @@ def _pending(connection: sa.Connection, page: int) -> Iterator[tuple[Sequence[Wr
 
 
 def _prerequisites(write: Write) -> set[str]:
-    return {*write.after, *([write.asset] if write.action != "register" else [])}
+    if write.action == "register":
+        return set(write.after)
+    return {*write.after, write.asset}
 
 
 def _among(

@@ -43,7 +43,8 @@ def requested(
 def maxima(settings: Settings, action: Action) -> dict[str, int]:
     """The operator's maxima. A translation always gets the smallest defaults, which its converters need."""
     least = sizing.estimate(0) if action is Action.TRANSLATE else {}
-    least |= {"wall_seconds": settings.job_seconds} if least and settings.job_seconds else {}
+    if least and settings.job_seconds:
+        least["wall_seconds"] = settings.job_seconds
     return {name: max(int(most), least.get(name, 0)) for name, most in settings.job_maxima.items() if most is not None}
 
 

@@ -35,7 +35,9 @@ class RequestLog:
     def set_event(self, event: Event) -> None:
         """Log the request as an event, in the event's own trace instead of the delivery's."""
         self.method, self.route = "event", event.type[:64]
-        logs.add(event=event.id[:100], **({"asset": event.subject[:100]} if event.subject else {}))
+        logs.add(event=event.id[:100])
+        if event.subject:
+            logs.add(asset=event.subject[:100])
         parent = tracing.below(event.traceparent or self._traceparent)
         self.span = self._tracer.start_span(self.method, parent, SpanKind.CONSUMER)  # the first span is not exported
 

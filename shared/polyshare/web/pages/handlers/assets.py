@@ -52,18 +52,19 @@ def asset(call: Call) -> Answer:
     except (Conflict, Erased) as error:
         document, values["problem"] = None, error.message
     tabs = _tabs(status, document, governs=values["grants"] is not None)
-    tab = call.query.tab
-    if tab and tab not in _TABS:
-        raise Invalid(f"unknown tab {tab[:50]!r}; supported: {', '.join(_TABS)}")
-    if tab not in tabs:
-        tab = "training" if "training" in tabs and not (document and files_of(document)) else tabs[0]
+    tab = _chosen_tab(call.query.tab, tabs, document)
     shown = _TABS if pages.wants_json(call.headers) else (tab,)
-    values |= {"tabs": tabs, "tab": tab, **(_training(call, status) if "training" in shown else {})}
+    values |= {"tabs": tabs, "tab": tab}
+    if "training" in shown:
+        values |= _training(call, status)
     if document is not None:
         values |= _registered(call, status, document)
-        values |= _card(call, document) if "card" in shown else {}
-        values |= _onnx(call, document, values["translation"]) if "onnx" in shown else {}
-        values |= _files(call, document) if tab == "files" else {}
+        if "card" in shown:
+            values |= _card(call, document)
+        if "onnx" in shown:
+            values |= _onnx(call, document, values["translation"])
+        if tab == "files":
+            values |= _files(call, document)
     return Answer(200, Page("asset.html", values))
 
 
@@ -83,6 +84,18 @@ def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bo
         "settings": governs and not status.erased,
     }
     return [tab for tab in _TABS if offered[tab]]
+
+
+def _chosen_tab(wanted: str, tabs: list[str], document: api.AssetDocument | None) -> str:
+    """The wanted tab if the asset has it. An asset without files opens with its training. Raises Invalid."""
+    if wanted and wanted not in _TABS:
+        raise Invalid(f"unknown tab {wanted[:50]!r}; supported: {', '.join(_TABS)}")
+    if wanted in tabs:
+        return wanted
+    has_files = document is not None and files_of(document)
+    if "training" in tabs and not has_files:
+        return "training"
+    return tabs[0]
 
 
 def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:

@@ -106,7 +106,8 @@ def _changed(earlier: Mapping[str, Any], form: Mapping[str, str]) -> dict[str, A
         request["parameters"] = unshown | _parameters(form["parameters"])
     if form.get("gpus") and not (earlier and form["gpus"] == str(earlier.get("gpus", 0))):
         request["gpus"] = read_parameter(form["gpus"])
-        request |= {} if request["gpus"] else {"gpu_type": None}
+        if not request["gpus"]:
+            request["gpu_type"] = None
     return request
 
 
@@ -143,7 +144,8 @@ def _lines(parameters: Mapping[str, Scalar]) -> dict[str, str]:
     for name, value in parameters.items():
         line = f"{name}={write_parameter(value)}"
         with suppress(Invalid):
-            lines |= {name: line} if _parameters(line) == {name: value} else {}
+            if _parameters(line) == {name: value}:
+                lines[name] = line
     return lines
 
 
