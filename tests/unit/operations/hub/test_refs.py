@@ -6,13 +6,13 @@ from pathlib import Path
 from urllib.parse import quote
 
 import pytest
-from tests.unit.operations.compat.test_hub import Hub, file, large
 
 from polyshare.domain.assets import Caller
 from polyshare.domain.foreign_aliases import from_alias, is_alias, to_alias
 from polyshare.web.hub.gitignore import GitIgnore
 from tests.support.http_world import Reply
 from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER
+from tests.unit.operations.hub.test_repositories import Hub, file, large
 
 API = "/api/models/acme/net"
 
