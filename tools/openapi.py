@@ -1,4 +1,4 @@
-"""`python -m tools.openapi` prints the OpenAPI document of all HTTP functions.
+"""The OpenAPI document of all HTTP functions.
 
 It is derived from their routes and polyshare.api. Its examples are the requests in tests/requests/<function>/, which
 the tests also send.
@@ -11,7 +11,6 @@ import importlib
 import inspect
 import json
 import re
-import sys
 from collections.abc import Iterator
 from functools import cache
 from importlib.metadata import version
@@ -315,8 +314,3 @@ def _problems() -> Iterator[tuple[str, Any]]:
         if kind is errors.Unauthenticated:
             answer["headers"] = {"WWW-Authenticate": {"schema": {"type": "string"}}}
         yield str(status), answer
-
-
-if __name__ == "__main__":
-    json.dump(document(), sys.stdout, indent=2, ensure_ascii=False)
-    sys.stdout.write("\n")

@@ -30,7 +30,7 @@ from polyshare.web.access.auth import Authenticator, Issuer
 from polyshare.web.access.request_counter import RequestCounter
 
 if TYPE_CHECKING:
-    from polyshare.jobs.job import Runner
+    from polyshare.domain.job import Runner
     from polyshare.store.keys import RoleCredentials, StaticCredentials
     from polyshare.store.s3 import S3Store
 

@@ -7,9 +7,9 @@ import uuid
 from collections.abc import Callable, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 from polyshare.api import InboxCredentials
+from polyshare.domain.job import Runner
 from polyshare.ports import (
     Authenticator,
     Bus,
@@ -25,9 +25,6 @@ from polyshare.ports import (
 )
 from polyshare.settings import Settings
 from polyshare.telemetry.opentelemetry import Telemetry
-
-if TYPE_CHECKING:
-    from polyshare.jobs.job import Runner
 
 _THREADS = 8
 _UUID_VERSION, _UUID_VARIANT = 7, 0b10

@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 
 from polyshare.domain.assets import Action
-from polyshare.jobs.job import Job
+from polyshare.domain.job import Job
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
 from tests.bench.measure import Row, median, python, row

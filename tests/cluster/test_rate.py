@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from polyshare.domain.job import RunState
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
-from polyshare.jobs.job import RunState
 from tests.support.cluster.world import Cluster, get, kubectl
 from tests.support.submissions import submit
 

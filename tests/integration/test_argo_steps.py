@@ -16,12 +16,12 @@ import pytest
 import yaml
 
 import polyshare.jobs.argo.follow as following
+from polyshare.domain.job import Job
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.entrypoint import Step
 from polyshare.jobs.argo.follow import Disrupted, Outcome, follow
 from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.jobs.job import Job
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished

@@ -16,10 +16,10 @@ from typing import Any
 
 import pytest
 
+from polyshare.domain.job import Job, Runner, RunnerState, RunState
 from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs.argo.kubernetes import WORKFLOWS
 from polyshare.jobs.argo.runner import ArgoRunner
-from polyshare.jobs.job import Job, Runner, RunnerState, RunState
 from polyshare.jobs.local import LocalRunner
 from tests.fakes.runner import FakeRunner
 from tests.support.kube_stub import Kube, serving

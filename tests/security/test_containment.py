@@ -14,7 +14,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from polyshare.jobs.job import Job, RunnerState, RunState
+from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
 from tests.support.job_platform import Platform, serving

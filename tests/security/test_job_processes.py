@@ -14,7 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from polyshare.jobs.job import Job
+from polyshare.domain.job import Job
 from polyshare.jobs.local import MOST_FAILURES, LocalRunner
 from polyshare.sandbox import environment
 from polyshare.translation import translators
@@ -28,7 +28,7 @@ pytestmark = pytest.mark.slow
 SUBMIT_AND_RUN = """
 import json, sys
 from pathlib import Path
-from polyshare.jobs.job import Job
+from polyshare.domain.job import Job
 from polyshare.jobs.local import Daemon, LocalRunner
 spool = Path(sys.argv[3], "spool")
 LocalRunner(spool).submit(Job(**json.loads(sys.argv[1])))

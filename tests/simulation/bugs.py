@@ -22,10 +22,10 @@ from polyshare.catalogue import lease, outbox
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.tables import assets, files, inbox_drops, transactions, writes
 from polyshare.context import Ports
+from polyshare.domain.job import Job
 from polyshare.domain.manifest import commitment
 from polyshare.errors import Unavailable
 from polyshare.events import Event
-from polyshare.jobs.job import Job
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.governance import erasure

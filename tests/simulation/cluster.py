@@ -14,9 +14,9 @@ from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.tables import metadata
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller
+from polyshare.domain.job import Job
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.events import ROUTES, SWEEP_DUE, Event
-from polyshare.jobs.job import Job
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Signed
 from polyshare.store.inbox import StoreInbox

@@ -12,8 +12,8 @@ from typing import Any, TypeVar
 import sqlalchemy as sa
 
 from polyshare.catalogue import Catalogue
+from polyshare.domain.job import Job, Runner, RunnerState
 from polyshare.errors import Unavailable
-from polyshare.jobs.job import Job, Runner, RunnerState
 from polyshare.ledger.record import ATTESTATIONS, attestation_slot, record_of
 from polyshare.ports import (
     LARGEST_DOCUMENT,

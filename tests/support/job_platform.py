@@ -15,9 +15,9 @@ from typing import Any
 
 from polyshare.domain.assets import Action
 from polyshare.domain.hashing import part_count
+from polyshare.domain.job import Job
 from polyshare.domain.listing import Dropped, write
 from polyshare.domain.manifest import LIST
-from polyshare.jobs.job import Job
 from tests.fakes.runner import entry_of
 from tests.support.http_server import listening
 

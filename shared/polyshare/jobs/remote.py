@@ -13,8 +13,8 @@ import msgspec
 
 from polyshare.api import JobDocument
 from polyshare.domain import decoding
+from polyshare.domain.job import Job
 from polyshare.errors import Conflict, Invalid, Mismatch, Unavailable
-from polyshare.jobs.job import Job
 from polyshare.sandbox.run import never
 from polyshare.transport.retry import Backoff, Outage, Temporary, retry
 

@@ -13,11 +13,11 @@ from typing import Any
 import httpx
 
 from polyshare.api import JobDocument
+from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.errors import Invalid, PolyshareError, Unavailable, printable
 from polyshare.jobs import contract, files, outputs, packages, results, sizing
 from polyshare.jobs.ingest import ingest
-from polyshare.jobs.job import Job
 from polyshare.jobs.record import Record
 from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from polyshare.jobs.job import Job
+from polyshare.domain.job import Job
 from tests.fakes.runner import FakeRunner
 from tests.support.job_platform import Platform
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.domain.assets import Action
-from polyshare.jobs.job import Job
+from polyshare.domain.job import Job
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
 from tests.support.job_platform import Platform

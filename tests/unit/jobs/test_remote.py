@@ -8,8 +8,8 @@ from collections.abc import Callable
 import httpx
 import pytest
 
+from polyshare.domain.job import Job
 from polyshare.jobs import remote
-from polyshare.jobs.job import Job
 
 DOCUMENT = {"job": "j", "attempt": 1, "action": "train", "asset": "a", "organisation": "o", "deadline": 0}
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.domain.assets import Action
-from polyshare.jobs.job import Job
+from polyshare.domain.job import Job
 from polyshare.jobs.local.schedule import Grant, Schedule
 from polyshare.jobs.local.spool import Entry
 

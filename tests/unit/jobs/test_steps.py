@@ -12,10 +12,10 @@ import httpx
 import pytest
 
 from polyshare.disk import packs
+from polyshare.domain.job import Job
 from polyshare.domain.listing import Contents, Listing
 from polyshare.domain.manifest import LIST, Manifest, is_pack
 from polyshare.errors import Unavailable
-from polyshare.jobs.job import Job
 from polyshare.jobs.record import comparable
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment

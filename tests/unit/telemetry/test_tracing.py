@@ -12,8 +12,8 @@ import sqlalchemy as sa
 from polyshare.catalogue import outbox
 from polyshare.catalogue.tables import jobs, parents, writes
 from polyshare.catalogue.tables import outbox as rows
+from polyshare.domain.job import Job
 from polyshare.events import ASSET_ANCHORED, Event, parse
-from polyshare.jobs.job import Job
 from polyshare.jobs.remote import Remote
 from polyshare.telemetry import tracing
 from tests.support.http_world import HttpWorld

@@ -19,6 +19,7 @@ from pathlib import Path
 import httpx
 import msgspec
 
+from polyshare.domain.job import Job
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.follow import Disrupted, Outcome, follow, keep_log, with_last_lines
@@ -26,7 +27,6 @@ from polyshare.jobs.argo.kubernetes import JOBS, KubernetesApi
 from polyshare.jobs.argo.placement import find_node, size_claim
 from polyshare.jobs.argo.pod import Cluster, Volume, dumps, in_queue, manifest
 from polyshare.jobs.argo.sandbox import ClusterSandbox
-from polyshare.jobs.job import Job
 from polyshare.jobs.remote import Remote, read_document
 from polyshare.jobs.reporter import Reporter
 from polyshare.sandbox.limits import Limits

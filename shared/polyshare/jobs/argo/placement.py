@@ -6,11 +6,11 @@ import time
 from collections.abc import Mapping
 from contextlib import suppress
 
+from polyshare.domain.job import Job
 from polyshare.errors import Conflict, Unavailable
 from polyshare.jobs.argo.follow import follow, pod_of
 from polyshare.jobs.argo.kubernetes import CLAIMS, JOBS, KubernetesApi
 from polyshare.jobs.argo.pod import Cluster, Volume, in_queue, manifest
-from polyshare.jobs.job import Job
 from polyshare.jobs.reporter import Reporter
 from polyshare.jobs.steps import Stopped
 from polyshare.sandbox.limits import Limits

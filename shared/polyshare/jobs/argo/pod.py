@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from polyshare.domain.job import Job
 from polyshare.errors import Invalid
 from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.jobs.job import Job
 from polyshare.sandbox.environment import digest_of
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, Prepared, Run

@@ -22,9 +22,9 @@ from argo_workflows.models import IoArgoprojWorkflowV1alpha1WorkflowSpec as Work
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1WorkflowTemplateRef as WorkflowTemplateRef
 from argo_workflows.models import ObjectMeta
 
+from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs.argo.kubernetes import SECRETS, WORKFLOWS, KubernetesApi
-from polyshare.jobs.job import Job, RunnerState, RunState
 
 _JOB, _ATTEMPT = "polyshare.job", "polyshare.attempt"
 _PHASE = "workflows.argoproj.io/phase"  # a label that Argo keeps

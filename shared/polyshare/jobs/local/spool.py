@@ -15,8 +15,8 @@ from pathlib import Path
 
 from polyshare.disk.private_files import sync
 from polyshare.domain.assets import Action
+from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.errors import Invalid, Unavailable
-from polyshare.jobs.job import Job, RunnerState, RunState
 
 _ID = re.compile(r"[A-Za-z0-9-]{1,64}")
 _log = logging.getLogger("polyshare.runner")

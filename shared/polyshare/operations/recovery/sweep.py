@@ -25,8 +25,8 @@ from polyshare.catalogue.tables import (
 )
 from polyshare.context import Ports
 from polyshare.domain.assets import State
+from polyshare.domain.job import RunState
 from polyshare.errors import PolyshareError
-from polyshare.jobs.job import RunState
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
 from polyshare.operations.inbox import drops, status

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
+from polyshare.domain.job import Job
 from polyshare.errors import Invalid
-from polyshare.jobs.job import Job
 from polyshare.sandbox.limits import Limits
 
 
