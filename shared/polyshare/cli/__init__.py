@@ -1,10 +1,14 @@
 """The command line. Exit codes: 0 done or verified, 1 mismatch or failed, 2 can't decide or unavailable, 64 usage.
 
-A command's module is imported when the command is called, which keeps the start fast.
+A command's module is imported when the command is called, which keeps the start fast. Shell completion imports all of
+them, also on Windows and without extras. So the commands import the server's side, and other large packages, only when
+they run.
 """
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import sys
 from collections.abc import Sequence
@@ -138,6 +142,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     as_json = "--json" in arguments
     # httpx would import its own command line, with rich and pygments: a fifth of a short command's time.
     sys.modules.setdefault("httpx._main", None)  # type: ignore[arg-type]
+    atexit.register(gc.freeze)  # Python's last garbage collection would take another fifth
     if isinstance(sys.stdout, TextIOWrapper):  # on Windows, files and pipes get an old encoding
         sys.stdout.reconfigure(errors="backslashreplace")
     try:
