@@ -9,8 +9,11 @@ from __future__ import annotations
 import argparse
 import os
 import sys
+from dataclasses import replace
 
+from polyshare.catalogue.migrate import check, upgrade
 from polyshare.errors import PolyshareError
+from polyshare.settings import Settings
 
 
 def main(arguments: list[str]) -> int:
@@ -39,19 +42,13 @@ def main(arguments: list[str]) -> int:
 
 
 def _upgrade(database: str) -> str:
-    from polyshare.catalogue.migrate import upgrade
-
     before, after = upgrade(database)
     return f"revision {after}" if before == after else f"revision {before or 'none'} -> {after}"
 
 
 def _rebuild(database: str) -> str:
-    from dataclasses import replace
-
     from polyshare.bootstrap import build
-    from polyshare.catalogue.migrate import check
     from polyshare.operations.recovery.rebuild import rebuild
-    from polyshare.settings import Settings
 
     check(database)
     ports = build(replace(Settings.read({**os.environ, "POLYSHARE_DATABASE": database}), database=database))

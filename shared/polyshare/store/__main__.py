@@ -7,6 +7,10 @@ import sys
 
 from polyshare.disk.private_files import read_secret
 from polyshare.errors import PolyshareError
+from polyshare.ports import Bucket
+from polyshare.store.keys import StaticCredentials
+from polyshare.store.probe import probe
+from polyshare.store.s3 import S3Store
 
 
 def main(arguments: list[str]) -> int:
@@ -22,10 +26,6 @@ def main(arguments: list[str]) -> int:
         options = parser.parse_args(arguments)
     except SystemExit as ending:
         return 64 if ending.code else 0
-    from polyshare.ports import Bucket
-    from polyshare.store.keys import StaticCredentials
-    from polyshare.store.probe import probe
-    from polyshare.store.s3 import S3Store
 
     try:
         store = S3Store(

@@ -9,8 +9,9 @@ import click
 
 from polyshare.cli.output import Output, echo, fields, with_json
 from polyshare.cli.stack_options import data_option
-from polyshare.cli.use.trust import read_trust
+from polyshare.cli.use.trust_root import read_trust
 from polyshare.settings import Settings
+from polyshare.stack.layout import Layout
 
 
 @click.command()
@@ -45,7 +46,6 @@ def _cluster(out: Output, database: str, root: Path) -> None:
 
 
 def _embedded(out: Output, data: str | None) -> None:
-    from polyshare.stack.layout import Layout
     from polyshare.upgrade.embedded import KEPT, upgrade_folder
 
     layout = Layout.find(data)

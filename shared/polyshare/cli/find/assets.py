@@ -10,8 +10,10 @@ from typing import Any
 import click
 
 from polyshare.api import Listed
+from polyshare.cli.attestations import print_attestations
 from polyshare.cli.document import describe, print_document, print_lineage
 from polyshare.cli.output import Output, cut, echo, fields, following, heading, label, next_page, table, when, with_json
+from polyshare.cli.share.aliases import current_aliases
 from polyshare.domain.manifest import LIST
 from polyshare.errors import NotFound, printable
 from polyshare.verify.document import files_of
@@ -94,8 +96,6 @@ def show(out: Output, ref: str, files: bool, kserve: bool) -> None:
     if kserve:
         _print_manifest(out, ref)
         return
-    from polyshare.cli.attestations import print_attestations
-    from polyshare.cli.share.aliases import current_aliases
 
     with out.client() as client:
         document = client.document(ref)

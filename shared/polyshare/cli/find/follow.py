@@ -14,6 +14,7 @@ from polyshare.api import Status
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, following, label, style, when, with_json
+from polyshare.domain.metadata import Metadata
 from polyshare.errors import printable
 
 if TYPE_CHECKING:
@@ -54,8 +55,6 @@ def follow_asset(out: Output, client: Client, ref: str) -> int:
             print_data_report(report)
             echo()
     if last.state == "translated" and not last.erased and not out.as_json:
-        from polyshare.domain.metadata import Metadata
-
         result = client.document(last.id).result
         found = Metadata.from_json(result.metadata).values() if result else {}
         echo("verdict: " + "; ".join(str(found[name]) for name in ("agreement", "reduction") if name in found))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, cut, echo, label, table, with_json
+from polyshare.verify.document import facts
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -57,8 +58,6 @@ def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
 @with_json
 def compare(out: Output, refs: tuple[str, ...]) -> None:
     """Show models side by side: parameters, metrics, inputs and sizes. Equal values are left out."""
-    from polyshare.verify.document import facts
-
     with out.client() as client:
         documents = [client.document(ref) for ref in refs]
     columns = [facts(document) for document in documents]

@@ -9,6 +9,7 @@ import click
 
 from polyshare.cli.output import Output, echo, following, style, when, with_json
 from polyshare.cli.stack_options import data_option
+from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.stack.backup.restore import Restored
@@ -27,7 +28,6 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
     safe as the registry.
     """
     from polyshare.stack.backup.write import back_up
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     done = back_up(layout, folder.absolute(), force=force, allow_damaged=allow_damaged, say=out.progress.note)
@@ -48,7 +48,6 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
 def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) -> None:
     """Check the backup in FOLDER, and make a registry on this machine from it."""
     from polyshare.stack.backup.restore import restore as run
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     with out.steps() as say:

@@ -13,6 +13,10 @@ import click
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.errors import Conflict, Invalid
+from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.settings import Settings
+from polyshare.stack.formats import FORMAT, format_of
+from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.context import Ports
@@ -85,7 +89,6 @@ def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[Checked, 
 @contextmanager
 def _registry(out: Output, data: str | None, cluster: bool, namespace: str | None) -> Iterator[Ports]:
     if cluster:
-        from polyshare.jobs.argo.kubernetes import KubernetesApi
         from polyshare.stack.doctor.cluster_access import Seen, cluster_ports, deployed_functions
 
         api = KubernetesApi.of_kubeconfig(namespace or "polyshare")
@@ -93,14 +96,11 @@ def _registry(out: Output, data: str | None, cluster: bool, namespace: str | Non
             yield ports
     elif data is None and "POLYSHARE_S3_ENDPOINT" in os.environ and "POLYSHARE_LEDGER_RPC" in os.environ:
         from polyshare.bootstrap import build
-        from polyshare.settings import Settings
 
         with closing(build(Settings.read(os.environ))) as ports:  # inside a cluster, with the functions' settings
             yield ports
     else:
         from polyshare.stack.embedded.opened import opened
-        from polyshare.stack.formats import FORMAT, format_of
-        from polyshare.stack.layout import Layout
 
         layout = Layout.find(data)
         if 1 < (format_of(layout) or FORMAT) < FORMAT:

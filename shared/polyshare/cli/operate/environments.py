@@ -8,6 +8,7 @@ import click
 
 from polyshare.cli.output import Output, echo, following, style, table, with_json
 from polyshare.errors import Invalid, NotFound
+from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.sandbox.installed import Environment
@@ -23,7 +24,6 @@ def env() -> None:
 def list_(out: Output) -> None:
     """List this release's environments and installed ones of earlier releases, with their disk space."""
     from polyshare.sandbox.installed import environments
-    from polyshare.stack.layout import Layout
 
     found = environments(Layout.find().environments)
 
@@ -47,7 +47,6 @@ def install(out: Output, names: tuple[str, ...]) -> None:
     """Install environments now, so that the first job does not wait for them."""
     from polyshare.sandbox.environment import prepare, resolve
     from polyshare.sandbox.installed import environments
-    from polyshare.stack.layout import Layout
 
     cache = Layout.find().environments
     pinned = [
@@ -76,7 +75,6 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
     DIGEST is the start of a digest, as shown by `env list`. It is required if several versions are installed.
     """
     from polyshare.sandbox import installed
-    from polyshare.stack.layout import Layout
 
     cache = Layout.find().environments
     there = [e for e in installed.environments(cache) if e.size is not None]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -13,15 +13,18 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from polyshare.cli.output import Output, echo, echo_json, fields, following, with_json
+from polyshare.client.profile import Profile
 from polyshare.errors import Misconfigured
+from polyshare.ledger.chain.keys import Signer, make_key
+from polyshare.ledger.chain.read import check_contracts, registry_state
+from polyshare.ledger.chain.signing import find_signer
+from polyshare.ledger.proofs.prover import validators
+from polyshare.ledger.record import trust_root, trust_root_document
+from polyshare.ledger.rpc import Nodes, Rpc
+from polyshare.ports import TrustRoot
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from polyshare.ledger.chain.deploy import Step
-    from polyshare.ledger.chain.keys import Signer
-    from polyshare.ledger.rpc import Rpc
-    from polyshare.ports import TrustRoot
 
 
 def _address(text: str) -> bytes:
@@ -75,8 +78,6 @@ def ledger() -> None:
 @with_json
 def key(out: Output, key_file: Path | None, kms_key: str | None) -> None:
     """Show the account address of a key. Creates the key file if it doesn't exist."""
-    from polyshare.ledger.chain.keys import make_key
-
     made = key_file is not None and not kms_key and not key_file.exists()
     signer = make_key(key_file) if key_file is not None and made else _signer(key_file, kms_key)
     address = "0x" + signer.address.hex()
@@ -113,8 +114,6 @@ def deploy(
     """Deploy the contracts that are missing on a chain. The key's account owns them."""
     from polyshare.ledger.chain.deploy import deploy as put
     from polyshare.ledger.chain.deploy import plan
-    from polyshare.ledger.proofs.prover import validators
-    from polyshare.ledger.record import trust_root_document
 
     if to is not None and not to.absolute().parent.is_dir():
         raise click.BadParameter(f"the folder {to.parent} does not exist", param_hint="--out")
@@ -147,7 +146,6 @@ def deploy(
 @with_json
 def show(out: Output, rpc: str | None, trust_root: Path | None) -> None:
     """Check the contracts' code, then show chain, registry, owner and writers."""
-    from polyshare.ledger.chain.read import registry_state
     from polyshare.ledger.chain.rights import read_rights
 
     with _registry(rpc, trust_root) as (node, root):
@@ -260,13 +258,9 @@ def _announce(out: Output, node: Rpc, signer: Signer, steps: Sequence[Step], yes
 @contextmanager
 def _registry(rpc: str | None, trust_root: Path | None) -> Iterator[tuple[Rpc, TrustRoot]]:
     """Connect to a deployed ledger. Each node is checked before use."""
-    from polyshare.ledger.chain.read import check_contracts
-
     if trust_root is not None:
         root: TrustRoot | None = _read_trust_root(trust_root)
     else:
-        from polyshare.client.profile import Profile
-
         root = Profile.read().trust_root()
     if root is None:
         raise Misconfigured("no ledger is configured: pass --trust-root with the file written by deploy")
@@ -276,11 +270,7 @@ def _registry(rpc: str | None, trust_root: Path | None) -> Iterator[tuple[Rpc, T
 
 @contextmanager
 def _connect(rpc: str | None, admit: Callable[[Rpc], object] | None = None) -> Iterator[Rpc]:
-    from polyshare.ledger.rpc import Nodes
-
     if rpc is None:
-        from polyshare.client.profile import Profile
-
         rpc = Profile.read().rpc
     with Nodes(rpc or "", admit=admit) as node:
         node.height()  # selects a node
@@ -288,8 +278,6 @@ def _connect(rpc: str | None, admit: Callable[[Rpc], object] | None = None) -> I
 
 
 def _signer(key_file: Path | None, kms_key: str | None) -> Signer:
-    from polyshare.ledger.chain.signing import find_signer
-
     signer = find_signer(str(key_file) if key_file else None, kms_key)
     if signer is None:
         raise click.UsageError("a signing key is missing: pass --key-file or --kms-key")
@@ -297,8 +285,6 @@ def _signer(key_file: Path | None, kms_key: str | None) -> Signer:
 
 
 def _read_trust_root(path: Path) -> TrustRoot:
-    from polyshare.ledger.record import trust_root
-
     try:
         document = json.loads(path.read_bytes())
     except (OSError, ValueError) as error:

@@ -2,14 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from polyshare.cli.output import Output, cut, table, when, with_json
-
-if TYPE_CHECKING:
-    pass
 
 
 @click.command()

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import click
 
 from polyshare.cli.output import echo, echo_json
 from polyshare.cli.stack_options import data_option, json_option, reporter
-
-if TYPE_CHECKING:
-    pass
+from polyshare.stack.layout import Layout
 
 
 @click.command()
@@ -19,7 +15,6 @@ if TYPE_CHECKING:
 def rebuild(data: str | None, as_json: bool) -> None:
     """Rebuild the database from the object store and the ledger. Stop the registry first."""
     from polyshare.stack.embedded.rebuild import rebuild_database
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     counts = rebuild_database(layout, say=reporter(as_json))

@@ -10,6 +10,8 @@ from polyshare.api import OrganisationUsage, Usage
 from polyshare.cli.output import Output, echo, style, table, with_json
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Misconfigured
+from polyshare.settings import Settings
+from polyshare.stack.layout import Layout
 
 
 @click.command()
@@ -43,8 +45,6 @@ def _from_data_folder(data: str | None, organisation: str | None) -> Usage:
     """Read the database itself, so that it needs neither a role nor a running stack."""
     from polyshare.bootstrap import build
     from polyshare.operations.storage.usage import operator_usage
-    from polyshare.settings import Settings
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     if not layout.settings.exists():

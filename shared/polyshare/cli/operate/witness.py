@@ -10,6 +10,9 @@ import click
 
 from polyshare.cli.output import Output, echo, following, table, with_json
 from polyshare.cli.stack_options import data_option
+from polyshare.errors import Invalid
+from polyshare.ledger.proofs.notes import VerifierKey
+from polyshare.stack.layout import Layout
 
 
 @click.group()
@@ -30,11 +33,8 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 
     The witness must know this registry's log: polyshare trust show prints its key.
     """
-    from polyshare.errors import Invalid
     from polyshare.ledger.embedded.log import Witness
     from polyshare.ledger.embedded.node import NodeFolder
-    from polyshare.ledger.proofs.notes import VerifierKey
-    from polyshare.stack.layout import Layout
 
     if not url.startswith(("http://", "https://")):
         raise Invalid(f"{url} is not the URL of a witness")
@@ -55,7 +55,6 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 def list_(out: Output, data: str | None) -> None:
     """List the witnesses of this registry, and whether each signs its log."""
     from polyshare.ledger.embedded.node import NodeFolder
-    from polyshare.stack.layout import Layout
 
     found = NodeFolder.of(Layout.find(data).data).log.ask_witnesses()
     rows = [{"url": one.url, "key": one.key.text, "state": standing} for one, standing in found]
@@ -77,10 +76,8 @@ def new_log(out: Output, data: str | None) -> None:
 
     Every witness and every client then has to accept the new log, so that nobody misses that entries were lost.
     """
-    from polyshare.errors import Invalid
     from polyshare.ledger.embedded.node import NodeFolder
     from polyshare.stack.embedded.parts import hold
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     if not layout.trust_root.exists():
@@ -106,7 +103,6 @@ def new_log(out: Output, data: str | None) -> None:
 def remove(out: Output, url: str, data: str | None) -> None:
     """No longer ask the witness at URL."""
     from polyshare.ledger.embedded.node import NodeFolder
-    from polyshare.stack.layout import Layout
 
     log = NodeFolder.of(Layout.find(data).data).log
     left = [one for one in log.witnesses() if one.url != url.rstrip("/")]
@@ -127,7 +123,6 @@ def run(out: Output, logs: tuple[str, ...], folder: Path, name: str, host: str, 
     The folder has the key and what was signed last: keep it, a witness that forgets can be deceived.
     """
     from polyshare.ledger.embedded.witness import Signer, serve
-    from polyshare.ledger.proofs.notes import VerifierKey
 
     signer = Signer(folder, name, [VerifierKey(log) for log in logs])
     with serve(signer, host, port) as server:

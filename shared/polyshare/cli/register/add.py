@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from polyshare.api import InboxCredentials, Registered
+from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import Output, echo, echo_json, fields, following, heading, label, style, when, with_json
 from polyshare.cli.units import duration, size
 from polyshare.domain.assets import Visibility
@@ -214,8 +215,6 @@ def add_model(
             **selection,
         )
         if follow:
-            from polyshare.cli.find.follow import follow_asset
-
             if not out.as_json:
                 print_registered(registered)
             return follow_asset(out, client, registered.id)

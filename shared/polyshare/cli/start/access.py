@@ -11,7 +11,17 @@ import click
 
 from polyshare.cli.output import Output, echo, echo_json, style, table, when, with_json
 from polyshare.cli.stack_options import data_option
+from polyshare.cli.use.trust import KEPT
+from polyshare.client import Client, Profile
+from polyshare.client.auth import device_flow
+from polyshare.client.auth.browser import open_link
+from polyshare.client.auth.device_flow import Session
+from polyshare.client.join import accept
+from polyshare.client.profile import keep_profile, profile_path, save_profile
 from polyshare.errors import Invalid, printable
+from polyshare.ledger import record
+from polyshare.stack.embedded.profile import ORGANISATION, ROLE, USER, keep_signers, make_profile
+from polyshare.stack.layout import Layout, read_json
 
 _json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 _ROLES = click.Choice(["reader", "publisher", "admin"])
@@ -50,10 +60,6 @@ def login(
     as_json: bool,
 ) -> None:
     """Log in to a registry: saves its address and your token for the other commands."""
-    from polyshare.client.profile import Profile, profile_path, save_profile
-    from polyshare.stack.embedded.profile import ORGANISATION, ROLE, USER, keep_signers, make_profile
-    from polyshare.stack.layout import Layout, read_json
-
     path = save or profile_path(os.environ)
     if url is not None:
         if user or role:
@@ -84,11 +90,6 @@ def _remote(
     url: str, token: str | None, organisation: str | None, path: Path, rpc: str | None, trust_root: Path | None
 ) -> dict[str, Any]:
     """A profile of a registry elsewhere. The authority and the ledger that an earlier login pinned stay pinned."""
-    from polyshare.cli.use.trust import KEPT
-    from polyshare.client import Client, Profile
-    from polyshare.ledger import record
-    from polyshare.stack.layout import read_json
-
     known = read_json(path)
     known = known if isinstance(known, dict) and known.get("url") == url else {}
     pinned, authority = known.get("ledger", {}), known.get("authority", "")
@@ -110,8 +111,6 @@ def _remote(
 
 def _sign_in(url: str, authority: str) -> dict[str, Any]:
     """Sign in with a browser, here or on another device, if the registry has an issuer for people."""
-    from polyshare.client import Client, Profile
-    from polyshare.client.auth import device_flow
 
     def show(page: str, code: str) -> None:
         echo(f"open {page}", err=True)
@@ -151,9 +150,6 @@ def create(out: Output, name: str, organisation: str | None, role: str, days: fl
 @_json
 def print_(as_json: bool) -> None:
     """Print your own token, for curl and other HTTP clients. It is renewed first if it is about to expire."""
-    from polyshare.client.auth.device_flow import Session
-    from polyshare.client.profile import Profile
-
     if not (own := Session(Profile.read()).token()):
         raise Invalid("you have no token: run polyshare login")
     if as_json:
@@ -189,9 +185,6 @@ def revoke(out: Output, name: str, organisation: str | None) -> None:
 @_json
 def web(only_print: bool, as_json: bool) -> None:
     """Open the registry's page in a browser, signed in as you. The link works once, within two minutes."""
-    from polyshare.client import Client
-    from polyshare.client.auth.browser import open_link
-
     with Client() as client:
         link = client.web_link()
     if as_json:
@@ -209,10 +202,6 @@ def web(only_print: bool, as_json: bool) -> None:
 @_json
 def invite(user: str, data: str | None, organisation: str, role: str, days: float, as_json: bool) -> None:
     """Print a command that logs USER in to this registry. It works once, within a week."""
-    from polyshare.client import Client
-    from polyshare.stack.embedded.profile import make_profile
-    from polyshare.stack.layout import Layout, read_json
-
     layout = Layout.find(data)
     theirs = make_profile(layout, user, {organisation: role}, days * 86_400)
     # A server behind a router often can't reach its own public address.
@@ -231,11 +220,6 @@ def join(as_json: bool) -> None:
 
     Your earlier profile is kept in a file beside the new one.
     """
-    from polyshare.client.join import accept
-    from polyshare.client.profile import keep_profile, profile_path, save_profile
-    from polyshare.stack.embedded.profile import keep_signers
-    from polyshare.stack.layout import read_json
-
     path = profile_path(os.environ)
     link = click.prompt("link", err=True) if sys.stdin.isatty() else sys.stdin.readline()
     if path.exists() and sys.stdin.isatty() and not as_json:

@@ -14,11 +14,13 @@ import click
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option
 from polyshare.errors import Invalid
+from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.stack.doctor.preflight.variables import Variables, to_hcl
+from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.stack.doctor.diagnosis import Diagnosis
     from polyshare.stack.doctor.machine import Finding
-    from polyshare.stack.doctor.preflight.variables import Variables
 
 _PROBE_IMAGE = "docker.io/library/busybox:1.37"
 
@@ -49,7 +51,6 @@ def doctor(
 ) -> None:
     """Find problems of this machine and its registry, and say how to fix them. Exit code 1 if there are any."""
     from polyshare.stack.doctor.machine import examine
-    from polyshare.stack.layout import Layout
 
     if cluster and gpu:
         raise Invalid("--gpu checks this machine, so it does not go with --cluster: --end-to-end runs a GPU job there")
@@ -78,7 +79,6 @@ def doctor(
 
 
 def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Callable[[str], None]) -> Diagnosis:
-    from polyshare.jobs.argo.kubernetes import KubernetesApi
     from polyshare.stack.doctor.diagnosis import examine_cluster
 
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the probes are deleted then too
@@ -91,8 +91,6 @@ def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Ca
 
 
 def _print_json(well: bool, findings: list[Finding], variables: Variables) -> None:
-    from polyshare.stack.doctor.preflight.variables import to_hcl
-
     report = {"well": well, "findings": [asdict(finding) for finding in findings]}
     if variables:
         report |= {"variables": variables, "tfvars": to_hcl(variables)}
@@ -100,8 +98,6 @@ def _print_json(well: bool, findings: list[Finding], variables: Variables) -> No
 
 
 def _print_text(well: bool, findings: list[Finding], variables: Variables) -> None:
-    from polyshare.stack.doctor.preflight.variables import to_hcl
-
     for finding in findings:
         echo(f"{_mark(finding)} {finding.what}: {finding.found}")
         needs_attention = finding.warning or not finding.well

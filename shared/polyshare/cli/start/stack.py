@@ -10,6 +10,8 @@ import click
 from polyshare.cli.output import Bars, echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option, reporter, served
 from polyshare.errors import Unavailable
+from polyshare.ledger.embedded.anvil import ensure_anvil
+from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.stack.embedded.caddy import Address
@@ -23,10 +25,8 @@ if TYPE_CHECKING:
 @json_option
 def up(data: str | None, port: int | None, address: Address | None, detach: bool, as_json: bool) -> None:
     """Run a complete registry on this machine: object store, ledger, database, functions and job runner."""
-    from polyshare.ledger.embedded.anvil import ensure_anvil
     from polyshare.stack.embedded.up import up as run
     from polyshare.stack.embedded.up import up_detached
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     ensure_anvil(None if as_json else Bars())
@@ -52,7 +52,6 @@ def up(data: str | None, port: int | None, address: Address | None, detach: bool
 def down(data: str | None, as_json: bool) -> None:
     """Stop the registry that runs in the background, and remove erased data from the disk."""
     from polyshare.stack.embedded.up import down as end
-    from polyshare.stack.layout import Layout
 
     layout = Layout.find(data)
     ended = end(layout, reporter(as_json))
@@ -102,6 +101,4 @@ def _sandbox() -> tuple[str | None, list[str]]:
 
 
 def _default_data() -> Path:
-    from polyshare.stack.layout import Layout
-
     return Layout.find().data

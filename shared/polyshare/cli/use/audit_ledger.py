@@ -5,6 +5,8 @@ from __future__ import annotations
 import click
 
 from polyshare.cli.output import Output, echo, fields, style, when, with_json
+from polyshare.errors import Misconfigured
+from polyshare.verify import prove_with
 
 
 @click.command()
@@ -17,8 +19,6 @@ def audit_ledger(out: Output, rpc: str | None) -> int:
     rewritten ledger. Exit code 1 if something is wrong.
     """
     from polyshare.client.trust.audit import audit
-    from polyshare.errors import Misconfigured
-    from polyshare.verify import prove_with
 
     with out.client() as client:
         root = client.trusted().trust_root()

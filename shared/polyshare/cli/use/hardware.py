@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from polyshare.api import AssetDocument
 from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_attest
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
@@ -20,9 +21,10 @@ from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
+from polyshare.stack.layout import Layout
+from polyshare.verify.document import files_of
 
 if TYPE_CHECKING:
-    from polyshare.api import AssetDocument
     from polyshare.client import Client
     from polyshare.hardware.conform import Conformance
     from polyshare.hardware.providers import Target
@@ -117,7 +119,6 @@ def run(
     provider does not support is an error, unless you pass --allow-cpu.
     """
     from polyshare.hardware.run import run as run_model
-    from polyshare.stack.layout import Layout
 
     files = [_input_file(text) for text in inputs]
     if output is not None and output.exists():
@@ -155,7 +156,6 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Cal
     """
     from polyshare.hardware.conform import conform as run_test
     from polyshare.hardware.statement import statement_of
-    from polyshare.stack.layout import Layout
 
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
         document = client.translation(model) or client.document(model)
@@ -185,8 +185,6 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Cal
 
 def _translation_of(client: Client, ref: str) -> AssetDocument:
     """The document of an asset, or of a model's newest translation. Raises Invalid without exactly one ONNX file."""
-    from polyshare.verify.document import files_of
-
     document = client.document(ref)
     is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts
     if document.kind in ("model", "imported_model") and (is_repository or len(_onnx_files(document)) != 1):
@@ -223,8 +221,6 @@ def _onnx(out: Output, model: str, allow_revoked: bool) -> Iterator[Path]:
 
 
 def _onnx_files(document: AssetDocument) -> list[str]:
-    from polyshare.verify.document import files_of
-
     return [file.path for file in files_of(document) if file.path.endswith(".onnx")]
 
 

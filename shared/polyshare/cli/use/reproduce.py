@@ -8,6 +8,8 @@ from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Unavailable
+from polyshare.stack.layout import Layout
+from polyshare.verify.migrated import migration
 
 _WORDS = {
     "MATCH": "the same bytes as registered",
@@ -27,8 +29,6 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
     bytes; 1: other bytes; 2: other bytes, but this machine differs from the first. --attest publishes it.
     """
     from polyshare.client.trust.reproduce import reproduce as repeat
-    from polyshare.stack.layout import Layout
-    from polyshare.verify.migrated import migration
 
     with out.client() as client:
         document = client.document(ref)

@@ -5,14 +5,20 @@ from __future__ import annotations
 import json
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+import msgspec
 
 from polyshare.cli.output import Output, echo, fields, following, style, when, with_json
-
-if TYPE_CHECKING:
-    from polyshare.ports import TrustRoot
+from polyshare.cli.use.trust_root import pinned, read_trust
+from polyshare.client.profile import profile_path, read_profile
+from polyshare.client.proofs.memory import Memory
+from polyshare.errors import Conflict, Misconfigured
+from polyshare.ledger.record import trust_root, trust_root_document
+from polyshare.ports import Log, TrustRoot
+from polyshare.stack.layout import write_json
+from polyshare.verify.signature import fingerprint, parse_key
 
 KEPT = ("rpc", "signers")  # fields of the profile's ledger that a registry doesn't know
 
@@ -32,9 +38,6 @@ def pin(out: Output, source: Path | None) -> None:
 
     Get FILE in another way than from the registry, such as from its operator's website.
     """
-    from polyshare.client.profile import profile_path, read_profile
-    from polyshare.stack.layout import write_json
-
     document = _document(read_trust(source)) if source else _from_registry(out)
     document["first_use"] = source is None
     path = profile_path(os.environ)
@@ -58,11 +61,6 @@ def pin(out: Output, source: Path | None) -> None:
 @with_json
 def signer(out: Output, name: str, key: Path) -> None:
     """Demand signatures of registrants, and accept those of NAME's Ed25519 SSH key."""
-    from polyshare.client.profile import profile_path, read_profile
-    from polyshare.errors import Misconfigured
-    from polyshare.stack.layout import write_json
-    from polyshare.verify.signature import fingerprint, parse_key
-
     line = key.read_text().strip()
     found = fingerprint(parse_key(line))
     saved = read_profile(profile_path(os.environ))
@@ -83,7 +81,6 @@ def accept(out: Output, yes: bool) -> None:
     the same key and witnesses, and polyshare trust show lists each rewrite that you accepted.
     """
     from polyshare.client.trust.rewrite import accept_rewrite, find_rewrite
-    from polyshare.errors import Conflict
 
     with out.client() as client:
         rewrite = find_rewrite(client)
@@ -106,10 +103,6 @@ def accept(out: Output, yes: bool) -> None:
 @with_json
 def show(out: Output) -> None:
     """Show the ledger and the keys that you trust. With --json, for others to pin."""
-    from polyshare.client.proofs.memory import Memory
-    from polyshare.errors import Misconfigured
-    from polyshare.ports import Log
-
     root = pinned()
     if root is None:
         raise Misconfigured("you trust no ledger yet: polyshare trust pin")
@@ -149,45 +142,12 @@ def diff(out: Output, source: Path | None) -> int:
     return 1 if changed else 0
 
 
-def read_trust(path: Path) -> TrustRoot:
-    """Read a trust root's file. Raises Misconfigured."""
-    from polyshare.errors import Misconfigured
-    from polyshare.ledger.record import trust_root
-
-    try:
-        document = json.loads(path.read_bytes())
-        return trust_root(document)
-    except (OSError, ValueError, Misconfigured) as error:
-        raise Misconfigured(f"{path} is not a trust root: {error}") from error
-
-
-def pinned() -> TrustRoot | None:
-    """The trust root in the profile."""
-    from polyshare.client.profile import profile_path, read_profile
-    from polyshare.ledger.record import pinned_trust_root
-
-    return pinned_trust_root(read_profile(profile_path(os.environ)).get("ledger") or {})
-
-
-def is_first_use() -> bool:
-    """Whether the registry itself sent the trusted keys."""
-    from polyshare.client.profile import profile_path, read_profile
-
-    return bool((read_profile(profile_path(os.environ)).get("ledger") or {}).get("first_use"))
-
-
 def _from_registry(out: Output) -> dict[str, Any]:
-    import msgspec
-
-    from polyshare.ledger.record import trust_root
-
     with out.client() as client:
         return _document(trust_root(msgspec.to_builtins(client.trust_root())))
 
 
 def _document(root: TrustRoot) -> dict[str, Any]:
-    from polyshare.ledger.record import trust_root_document
-
     return trust_root_document(root)
 
 

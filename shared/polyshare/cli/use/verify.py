@@ -4,22 +4,30 @@ from __future__ import annotations
 
 import io
 import shlex
+from importlib import resources
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
+import msgspec
 
+from polyshare.api import Disclosure
 from polyshare.cli.output import Output, echo, following, style, with_json
+from polyshare.cli.use.trust_root import is_first_use, pinned, read_trust
 from polyshare.domain import decoding
-from polyshare.errors import Invalid, Misconfigured
-from polyshare.verify import ProofSource, node_source
+from polyshare.domain.listing import Listing, write
+from polyshare.domain.manifest import LIST
+from polyshare.errors import Conflict, Invalid, Misconfigured
+from polyshare.ports import TrustRoot
+from polyshare.verify import ProofSource, Report, node_source
+from polyshare.verify import verify as check
+from polyshare.verify.disclosure import disclose as make
+from polyshare.verify.disclosure import verify_disclosure
+from polyshare.verify.document import DOCUMENT, files_of, manifest_of, only, refuse_duplicate_keys
+from polyshare.verify.local_files import is_asset_file
 
 if TYPE_CHECKING:
-    from polyshare.api import Disclosure
     from polyshare.client import Client
-    from polyshare.domain.listing import Listing
-    from polyshare.ports import TrustRoot
-    from polyshare.verify import Report
 
 _MARKS = {"proven": ("✓", "green"), "refuted": ("✗", "red"), "open": ("–", "yellow")}
 _File = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -48,17 +56,12 @@ def verify(
 
     Exit code 0: verified; 1: refuted or revoked; 2: something could not be checked.
     """
-    from polyshare.cli.use.trust import is_first_use, pinned, read_trust
-    from polyshare.verify import verify as check
-
     root = read_trust(trust) if trust else pinned()
     client = None if offline else _client(root)
     if client is not None and root is not None and root == client.profile.trust_root():
         root = client.trusted().trust_root()
     disclosure = None if proof else _disclosure(path)
     if disclosure is not None:
-        from polyshare.verify.disclosure import verify_disclosure
-
         report = verify_disclosure(disclosure, _required(root), path=str(path), allow_revoked=allow_revoked)
     else:
         report = check(
@@ -94,12 +97,7 @@ def _required(root: TrustRoot | None) -> TrustRoot:
 @with_json
 def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) -> None:
     """Write a file that proves an asset, or only some of its files, to anyone with a copy of them."""
-    import msgspec
-
     from polyshare.client.files.fetch import choose
-    from polyshare.domain.manifest import LIST
-    from polyshare.errors import Conflict
-    from polyshare.verify.document import files_of, manifest_of, only
 
     with out.client() as client:
         document = client.checked_document(ref)
@@ -124,10 +122,6 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
 
 def _write_list(listing: Listing, path: Path) -> None:
     """Raises Conflict if the folder is a working copy, which needs its own list of files."""
-    from polyshare.domain.listing import write
-    from polyshare.errors import Conflict
-    from polyshare.verify.document import DOCUMENT
-
     data = io.BytesIO()
     write(listing, data)
     if path.is_file() and path.read_bytes() == data.getvalue():
@@ -145,10 +139,6 @@ def _write_list(listing: Listing, path: Path) -> None:
 @with_json
 def disclose(out: Output, ref: str, names: tuple[str, ...], output: Path) -> None:
     """Write a file that proves some metadata of an asset to anyone, and shows nothing else of it."""
-    import msgspec
-
-    from polyshare.verify.disclosure import disclose as make
-
     with out.client() as client:
         data = msgspec.json.encode(make(client.checked_document(ref), names))
     output.write_bytes(data)
@@ -170,8 +160,6 @@ def verifier(out: Output, output: Path) -> None:
 
     It is one file, works offline, and sends nothing anywhere.
     """
-    from importlib import resources
-
     page = resources.files("polyshare.verify").joinpath("javascript", "verify.html").read_bytes()
     output.write_bytes(page)
     out.answer({"file": str(output)}, lambda: echo(f"wrote {output}: open it in a browser"))
@@ -179,12 +167,6 @@ def verifier(out: Output, output: Path) -> None:
 
 def _disclosure(path: Path) -> Disclosure | None:
     """The disclosure in a file, if it is one. An asset's file that was replaced by a disclosure is not."""
-    import msgspec
-
-    from polyshare.api import Disclosure
-    from polyshare.verify.document import refuse_duplicate_keys
-    from polyshare.verify.local_files import is_asset_file
-
     if not path.is_file() or path.stat().st_size > 2**24:
         return None
     with path.open("rb") as file:
@@ -201,7 +183,6 @@ def _disclosure(path: Path) -> Disclosure | None:
 def _client(root: TrustRoot | None) -> Client | None:
     """A client of the registry in the profile, if that has the ledger that is trusted."""
     from polyshare.client import Client, Profile
-    from polyshare.errors import Misconfigured
 
     try:
         profile = Profile.read()

@@ -8,6 +8,7 @@ from typing import cast
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured
 from polyshare.ledger.chain.keys import ORDER, Signer, load_key
+from polyshare.ledger.chain.kms import KmsSigner
 from polyshare.ledger.proofs import rlp
 from polyshare.ports import SignedTransaction
 
@@ -17,8 +18,6 @@ def find_signer(key_file: str | None, kms_key: str | None) -> Signer | None:
     if key_file and kms_key:
         raise Misconfigured(f"two ledger keys are configured, {key_file} and {kms_key} in KMS: remove one")
     if kms_key:
-        from polyshare.ledger.chain.kms import KmsSigner
-
         return KmsSigner(kms_key)
     return load_key(key_file) if key_file else None
 

@@ -5,20 +5,24 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
+import sqlalchemy as sa
+
+from polyshare.catalogue.engine import make_engine
+from polyshare.catalogue.migrate import revision_of
+from polyshare.catalogue.tables import REVISION
 from polyshare.errors import Conflict, PolyshareError
+from polyshare.ledger.chain.read import check_trust_root
+from polyshare.ledger.record import trust_root
+from polyshare.ledger.rpc import Rpc
+from polyshare.ports import Bucket
 from polyshare.stack.doctor.cluster_access import Seen, database_url, node_url, reached_store, settings_of
 from polyshare.stack.doctor.machine import Finding, older_translations
+from polyshare.store.probe import probe
 
 _OLD_BLOCK = 120.0  # seconds
 
 
 def database(seen: Seen) -> Iterator[Finding]:
-    import sqlalchemy as sa
-
-    from polyshare.catalogue.engine import make_engine
-    from polyshare.catalogue.migrate import revision_of
-    from polyshare.catalogue.tables import REVISION
-
     with database_url(seen) as url:
         engine = make_engine(url, pool=1)
         try:
@@ -40,9 +44,6 @@ def database(seen: Seen) -> Iterator[Finding]:
 
 
 def buckets(seen: Seen) -> Iterator[Finding]:
-    from polyshare.ports import Bucket
-    from polyshare.store.probe import probe
-
     settings = settings_of(seen)
     names = {bucket: getattr(settings, f"bucket_{bucket}") for bucket in Bucket}
     with reached_store(seen) as store:
@@ -63,10 +64,6 @@ def buckets(seen: Seen) -> Iterator[Finding]:
 
 
 def ledger(seen: Seen) -> Iterator[Finding]:
-    from polyshare.ledger.chain.read import check_trust_root
-    from polyshare.ledger.record import trust_root
-    from polyshare.ledger.rpc import Rpc
-
     settings = settings_of(seen)
     mend = "check that most validators run, and that POLYSHARE_LEDGER_RPC and POLYSHARE_TRUST_ROOT belong to one chain"
     for number, url in enumerate(settings.ledger_rpc.split(","), 1):

@@ -11,15 +11,32 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+import httpx
 import sqlalchemy as sa
 from sqlalchemy.exc import SQLAlchemyError
 
+from polyshare.bootstrap import check_store
+from polyshare.catalogue.engine import make_engine
+from polyshare.catalogue.migrate import revision_of
+from polyshare.catalogue.tables import REVISION
 from polyshare.errors import PolyshareError
+from polyshare.ledger.chain.read import check_trust_root, read_registry
+from polyshare.ledger.embedded.anvil import find_anvil
+from polyshare.ledger.embedded.log import Standing
+from polyshare.ledger.embedded.node import NodeFolder, isolation
+from polyshare.ledger.record import trust_root
+from polyshare.operations.governance.following import undecided
+from polyshare.sandbox import cuda, gpus
+from polyshare.sandbox.choose import choose
+from polyshare.sandbox.isolation import bubblewrap, container
+from polyshare.sandbox.isolation.remedy import remedy
+from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.seaweedfs.program import find_weed
+from polyshare.web import FUNCTIONS
 
 _ENOUGH_SPACE = 2 * 1024**3  # bytes
 _STORE_RESERVE = 0.01  # of the disk: with less free space, SeaweedFS refuses writes
@@ -68,9 +85,6 @@ def examine(layout: Layout) -> list[Finding]:
 
 
 def _witnesses(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.embedded.log import Standing
-    from polyshare.ledger.embedded.node import NodeFolder
-
     log = NodeFolder.of(layout.data).log
     if not log.witnesses():
         return
@@ -97,16 +111,12 @@ def _machine(layout: Layout) -> Iterator[Finding]:
 
 def _gpus(layout: Layout) -> Iterator[Finding]:
     """An old GPU is not a problem of the registry: jobs on the CPU and in other images still work."""
-    from polyshare.sandbox import cuda, gpus
-
     old = [card for card in gpus.cards() if cuda.is_old(card)]
     if old:
         yield Finding("GPUs", True, f"{cuda.problem(old)}, so uv: environments can't use it: {cuda.ADVICE}")
 
 
 def _programs(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.embedded.anvil import find_anvil
-
     yield Finding("anvil", True, str(find_anvil() or "not installed yet: polyshare up downloads it"))
     try:
         yield Finding("SeaweedFS", True, find_weed(layout))
@@ -115,11 +125,6 @@ def _programs(layout: Layout) -> Iterator[Finding]:
 
 
 def _sandbox(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.embedded.node import isolation
-    from polyshare.sandbox.choose import choose
-    from polyshare.sandbox.isolation import bubblewrap, container
-    from polyshare.sandbox.isolation.remedy import remedy
-
     mend = remedy(installed=bubblewrap.find() is not None)
     try:
         yield Finding("sandbox for uv: environments", True, choose("uv:").name)
@@ -170,10 +175,6 @@ def _processes(layout: Layout) -> Iterator[Finding]:
 
 
 def _functions(layout: Layout) -> Iterator[Finding]:
-    import httpx
-
-    from polyshare.web import FUNCTIONS
-
     url = (read_json(layout.settings) or {})["functions_url"]
     mend = f"see {layout.log / 'functions.log'}; then restart: polyshare down, polyshare up"
     with httpx.Client(timeout=10, trust_env=False) as client:
@@ -187,9 +188,6 @@ def _functions(layout: Layout) -> Iterator[Finding]:
 
 
 def _store(layout: Layout) -> Iterator[Finding]:
-    from polyshare.bootstrap import check_store
-    from polyshare.settings import Settings
-
     settings = Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})
     mend = f"free disk space; then see {layout.log / 'store.log'}" if settings.s3_folder else "see docs/stores.md"
     try:
@@ -200,9 +198,6 @@ def _store(layout: Layout) -> Iterator[Finding]:
 
 
 def _chain(layout: Layout) -> Iterator[Finding]:
-    from polyshare.ledger.chain.read import check_trust_root, read_registry
-    from polyshare.ledger.record import trust_root
-
     settings = read_json(layout.settings) or {}
     try:
         root = trust_root(settings["trust_root"])
@@ -226,8 +221,6 @@ def _clock(layout: Layout) -> Iterator[Finding]:
 
 
 def _database(layout: Layout) -> Iterator[Finding]:
-    from polyshare.catalogue.engine import make_engine
-
     try:
         check_format(layout)
     except PolyshareError as error:
@@ -255,10 +248,6 @@ def _database(layout: Layout) -> Iterator[Finding]:
 
 def older_translations(connection: sa.Connection) -> Iterator[Finding]:
     """Translations for which an upgrade would have had to add readers or delete files."""
-    from polyshare.catalogue.migrate import revision_of
-    from polyshare.catalogue.tables import REVISION
-    from polyshare.operations.governance.following import undecided
-
     if revision_of(connection) == REVISION:
         for case, command in undecided(connection, time.time()):
             yield Finding("translation", False, case, f"if its owner agrees: {command}")

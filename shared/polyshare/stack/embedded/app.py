@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from functions_framework.aio import create_asgi_app
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.middleware.trustedhost import TrustedHostMiddleware
@@ -15,19 +16,17 @@ from starlette.routing import BaseRoute, Match, Mount, Route
 from starlette.types import Scope
 
 from polyshare.settings import Settings
+from polyshare.stack.embedded.issuer import issuer_routes
+from polyshare.stack.embedded.relay import relay_routes
+from polyshare.stack.layout import Layout
 from polyshare.stack.listening import HOST
+from polyshare.stack.seaweedfs.webhook import notification_routes
 from polyshare.web import FUNCTIONS
 from polyshare.web.serve import source
 
 
 def create() -> Starlette:
     """The ASGI application that `uvicorn --factory` runs; its settings come from the environment."""
-    from functions_framework.aio import create_asgi_app
-
-    from polyshare.stack.embedded.issuer import issuer_routes
-    from polyshare.stack.embedded.relay import relay_routes
-    from polyshare.stack.layout import Layout
-    from polyshare.stack.seaweedfs.webhook import notification_routes
 
     settings = Settings.read(os.environ)
     make: Callable[[str, str, str], Starlette] = create_asgi_app

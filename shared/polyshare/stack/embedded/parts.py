@@ -30,6 +30,7 @@ from polyshare.stack.embedded.issuer import issuer_url
 from polyshare.stack.formats import write_format
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
+from polyshare.stack.migration import migrate
 from polyshare.stack.processes import Service, Spawn, Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.timer import Timer, post_sweep
@@ -108,8 +109,6 @@ class Stack:
                 f" polyshare rebuild --data {self.layout.data}"
             )
         if "database" in self._chosen or self.layout.trust_root.exists():
-            from polyshare.stack.migration import migrate
-
             migrate(self.layout, database, say=self.say)
         servers = self._prepare()
         if self.layout.trust_root.exists():  # all settings are known, so all services can start at once

@@ -10,7 +10,9 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from polyshare.bootstrap import build
 from polyshare.errors import Unavailable
+from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, write_format
@@ -18,7 +20,6 @@ from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.operations.recovery.rebuild import Rebuilt
-    from polyshare.settings import Settings
 
 _PATIENCE = 60.0  # seconds: after a crash, the store accepts requests before it has loaded its data
 _SHARED_COLUMNS = (
@@ -31,8 +32,6 @@ def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str,
 
     Raises Conflict if the stack is running.
     """
-    from polyshare.settings import Settings
-
     check_format(layout)
     with hold(layout):
         stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
@@ -55,7 +54,6 @@ def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str,
 
 
 def _rebuilt(settings: Settings, draft: Path) -> Rebuilt:
-    from polyshare.bootstrap import build
     from polyshare.operations.recovery.rebuild import rebuild
 
     _remove(draft)

@@ -13,12 +13,15 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from types import FrameType
 
+from sqlalchemy.exc import DBAPIError
+
 from polyshare.client.profile import profile_path, save_profile
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.stack import listening
 from polyshare.stack.embedded.caddy import Address
 from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
 from polyshare.stack.embedded.profile import make_profile, save_as_current
+from polyshare.stack.embedded.purge import Purge
 from polyshare.stack.formats import FORMAT, check_format, format_of
 from polyshare.stack.layout import Layout, read_json
 
@@ -120,8 +123,6 @@ def down(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool
 
 
 def _supervise(stack: Stack) -> None:
-    from polyshare.stack.embedded.purge import Purge
-
     due = time.monotonic() + _LOOK_SECONDS
     purge = None
     with ExitStack() as opened:
@@ -139,10 +140,6 @@ def _supervise(stack: Stack) -> None:
 
 
 def _purge_stopped(layout: Layout, say: Callable[[str], None]) -> None:
-    from sqlalchemy.exc import DBAPIError
-
-    from polyshare.stack.embedded.purge import Purge
-
     with ExitStack() as opened:
         try:
             purge = opened.enter_context(closing(Purge(layout, say)))

@@ -12,14 +12,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import httpx
+
+from polyshare.api import InboxCredentials
 from polyshare.domain.assets import check_name
 from polyshare.errors import Misconfigured, Unavailable
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.weed import identities_path, identity
+from polyshare.store.keys import StaticCredentials
+from polyshare.store.sign import Signer
 
 if TYPE_CHECKING:
-    from polyshare.api import InboxCredentials
     from polyshare.settings import Settings
 
 _PATIENCE = 15.0  # time limit for the store to load a new key, in seconds
@@ -27,8 +31,6 @@ _PATIENCE = 15.0  # time limit for the store to load a new key, in seconds
 
 def inbox_credentials(data: Path, settings: Settings, organisation: str) -> InboxCredentials:
     """The organisation's inbox credentials, ready to use. Raises Invalid or Unavailable."""
-    from polyshare.api import InboxCredentials
-
     endpoint = settings.s3_public_endpoint or settings.s3_endpoint
     access_key, secret_key = InboxKeys(Layout(data), settings.bucket_inbox).issue(organisation)
     _wait_until_known(settings, organisation, access_key, secret_key)
@@ -82,11 +84,6 @@ def _derive(seed: str, what: str) -> str:
 
 def _wait_until_known(settings: Settings, organisation: str, access_key: str, secret_key: str) -> None:
     """Send signed HEAD requests for a missing object until the store returns 404; it returns 403 for an unknown key."""
-    import httpx
-
-    from polyshare.store.keys import StaticCredentials
-    from polyshare.store.sign import Signer
-
     signer = Signer(settings.s3_endpoint, settings.s3_region, StaticCredentials(access_key, secret_key))
     deadline = time.monotonic() + _PATIENCE
     with httpx.Client(timeout=5, trust_env=False) as client:
