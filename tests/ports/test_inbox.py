@@ -56,7 +56,10 @@ def google() -> Iterator[Google]:
         yield running
 
 
-@pytest.fixture(params=["memory", pytest.param("seaweedfs", marks=pytest.mark.slow), "azure", "google"])
+SEAWEEDFS = pytest.param("seaweedfs", marks=pytest.mark.slow)
+
+
+@pytest.fixture(params=["memory", SEAWEEDFS, "azure", "google"])
 def server(request: pytest.FixtureRequest) -> Server:
     if request.param == "memory":
         store = MemoryStore()
@@ -114,7 +117,7 @@ def test_objects_are_read_and_status_is_overwritten(server: Server) -> None:
             server.inbox.get(absent, limit=1)
 
 
-@pytest.mark.parametrize("server", ["memory", "seaweedfs", "azure"], indirect=True)  # Google's stand-in can't delete
+@pytest.mark.parametrize("server", ["memory", SEAWEEDFS, "azure"], indirect=True)  # Google's stand-in can't delete
 def test_objects_are_deleted(server: Server) -> None:
     for key in ("acme/a/x", "acme/a/y"):
         server.drop(key, b"1")

@@ -34,7 +34,7 @@ class Server:
         assert given == wanted or (not self.checks_bytes and given is None)
 
 
-REAL_STORES = ("seaweedfs", "minio", "moto")
+SEAWEEDFS, MINIO, MOTO = (pytest.param(name, marks=pytest.mark.slow) for name in ("seaweedfs", "minio", "moto"))
 
 
 @pytest.fixture(scope="session")
@@ -51,7 +51,7 @@ def moto() -> Iterator[S3Store]:
         server.stop()
 
 
-@pytest.fixture(params=["memory", *(pytest.param(name, marks=pytest.mark.slow) for name in REAL_STORES)])
+@pytest.fixture(params=["memory", SEAWEEDFS, MINIO, MOTO])
 def server(request: pytest.FixtureRequest) -> Server:
     if request.param == "memory":
         store = MemoryStore()
@@ -121,7 +121,7 @@ def test_list_returns_each_object_once_in_order(server: Server, folder: str) -> 
     assert list(server.store.list(Bucket.BLOBS, f"{folder}9")) == []
 
 
-@pytest.mark.parametrize("server", ["memory", "seaweedfs", "moto"], indirect=True)  # MinIO hides such a folder
+@pytest.mark.parametrize("server", ["memory", SEAWEEDFS, MOTO], indirect=True)  # MinIO hides such a folder
 def test_list_is_complete_when_a_key_is_also_a_folder(server: Server, folder: str) -> None:
     keys = {f"{folder}{name}" for name in ("a", "a-b", "a/b", "a/b/c", "a/b/d", "a/b-c", "a.b", "b", "z/1", "z-")}
     for key in keys:
