@@ -18,6 +18,9 @@ DOMAINS = {"": MAX_OPSET, "ai.onnx.ml": MAX_ML_OPSET}
 RUNTIME_ONLY = {("com.microsoft", "Tokenizer")}
 RANDOM = {"RandomNormal", "RandomNormalLike", "RandomUniform", "RandomUniformLike", "Multinomial", "Bernoulli"}
 
+# The wire types of protobuf.
+_VARINT, _LENGTH_DELIMITED = 0, 2
+_FIXED_BYTES = {1: 8, 5: 4}
 # The fields of each message that hold nested messages (onnx.proto); other fields are skipped.
 _NESTING = {
     "model": {7: "graph", 25: "function"},
@@ -124,9 +127,9 @@ def _check_nesting(data: bytes) -> None:
         while at < end:
             tag, at = _varint(data, at, end)
             field, wire = tag >> 3, tag & 7
-            if wire == 0:
+            if wire == _VARINT:
                 _, at = _varint(data, at, end)
-            elif wire == 2:
+            elif wire == _LENGTH_DELIMITED:
                 length, at = _varint(data, at, end)
                 if length > end - at:
                     raise Refused("the file is not ONNX, or is cut short")
@@ -135,8 +138,8 @@ def _check_nesting(data: bytes) -> None:
                     deeper = (kind == "attribute" and inner == "graph") or kind in ("element", "map")
                     waiting.append((at, at + length, inner, depth + deeper))
                 at += length
-            elif wire in (1, 5):
-                at += 8 if wire == 1 else 4
+            elif wire in _FIXED_BYTES:
+                at += _FIXED_BYTES[wire]
             else:
                 raise Refused("the file is not ONNX: it is not a protobuf")
         if at != end:

@@ -57,9 +57,10 @@ class Batches:
         found: list[slice] = []
         while at < count:
             size = sizes[min(len(found), len(sizes) - 1)]
-            rows = np.arange(at, at + size) % count if signature.batch else np.arange(at, min(at + size, count))
+            end = min(at + size, count)
+            rows = np.arange(at, at + size) % count if signature.batch else np.arange(at, end)
             self.add({key: array[rows] for key, array in columns.items()}, [origins[i] for i in rows])
-            found.append(slice(at, min(at + size, count)))
+            found.append(slice(at, end))
             at += size
         return found
 
@@ -67,47 +68,73 @@ class Batches:
 def make(signature: Signature, test: Columns | None, seed: int, rows: int | None) -> Batches:
     """All batches of the first round. `test` has the registered test rows, not yet cast."""
     random = np.random.Generator(np.random.PCG64(seed))
-    limit = max(MIN_ROWS, MAX_CELLS // signature.cost)
-    if signature.batch:
-        limit = max(MIN_ROWS, min(limit, MAX_FIXED_BATCHES * signature.batch))
-    pieces: list[tuple[str, Columns]] = []
-    uncast: Columns | None = None
-    tested = 0
+    limit = _row_limit(signature)
+    pieces: dict[str, Columns] = {}  # by origin
+    chosen = np.zeros(0, dtype=int)  # positions among the registered rows
     if test is not None:
-        total = len(next(iter(test.values())))
-        tested = min(total, MAX_TEST_ROWS, limit // 2)
-        chosen = np.linspace(0, total - 1, tested).astype(int)
-        uncast = {name: array[chosen] for name, array in test.items()}
-        pieces.append(("test", {one["name"]: cast(uncast[one["name"]], one["dtype"]) for one in signature.inputs}))
-    count = min(rows or ROWS, limit - tested)
-    pieces.append(("random", generated(signature, count, random)))
-    pieces.append(("edge", edges(signature, random)))
+        total = _row_count(test)
+        chosen = np.linspace(0, total - 1, min(total, MAX_TEST_ROWS, limit // 2)).astype(int)
+        pieces["test"] = {one["name"]: cast(test[one["name"]][chosen], one["dtype"]) for one in signature.inputs}
+    count = min(rows or ROWS, limit - len(chosen))
+    pieces["random"] = generated(signature, count, random)
+    pieces["edge"] = edges(signature, random)
 
-    batches = Batches()
-    origins = [origin for origin, columns in pieces for _ in next(iter(columns.values()))]
+    origins = [origin for origin, columns in pieces.items() for _ in range(_row_count(columns))]
     order = random.permutation(len(origins))
     names = [one["name"] for one in signature.inputs]
-    pool = {name: np.concatenate([columns[name] for _, columns in pieces])[order] for name in names}
-    shuffled = [origins[i] for i in order]
-    positions = (np.cumsum([origin == "test" for origin in origins]) - 1)[order]
-    cut = batches.cut(signature, pool, shuffled, SIZES)
-    if uncast is not None:
-        for plan, rows_of in zip(batches.plan, cut, strict=True):
-            places = zip(shuffled[rows_of], chosen[positions[rows_of]], strict=True)
-            plan["names"] = [f"registered row {at + 1}" if origin == "test" else "" for origin, at in places]
-        for plan, rows_of in list(zip(batches.plan, cut, strict=True))[0 if signature.batch else len(SIZES) - 1 :]:
-            _add_uncast(batches, signature, plan, uncast, positions[rows_of])
-    for variant in range(1, signature.variants):
-        other = signature.variant(variant)
-        size = max(REFUSABLE_ROWS, count // 8)
-        batches.cut(other, generated(other, size, random), ["random"] * size, (1, 64))
-    for origin, columns in refusable(signature, signature.batch or signature.at_once(REFUSABLE_ROWS), random):
-        count = len(next(iter(columns.values())))
-        batches.cut(signature, columns, [origin] * count, (count,))
+    pool = {name: np.concatenate([columns[name] for columns in pieces.values()])[order] for name in names}
+    batches = Batches()
+    cut = batches.cut(signature, pool, [origins[i] for i in order], SIZES)
+    if test is not None:
+        # Test rows come first in `origins`. The other rows repeat the last position, which is never used for them.
+        positions = chosen[np.minimum(order, len(chosen) - 1)]
+        _add_test_details(batches, signature, test, [positions[part] for part in cut])
+    _add_other_sizes(batches, signature, max(REFUSABLE_ROWS, count // 8), random)
+    _add_refusable(batches, signature, random)
     _add_again(batches, signature, len(cut), names)
     if not signature.batch:
         batches.add({name: pool[name][:0] for name in names}, [])
     return batches
+
+
+def _row_limit(signature: Signature) -> int:
+    """The largest number of test rows and random rows together."""
+    limit = MAX_CELLS // signature.cost
+    if signature.batch:
+        limit = min(limit, MAX_FIXED_BATCHES * signature.batch)
+    return max(MIN_ROWS, limit)
+
+
+def _row_count(columns: Columns) -> int:
+    return len(next(iter(columns.values())))
+
+
+def _add_test_details(batches: Batches, signature: Signature, test: Columns, positions: list[np.ndarray]) -> None:
+    """Name the test rows in the batches so far, and add uncast copies of these batches.
+
+    `positions` has an array for each batch, with the position of each of its test rows in `test`.
+    """
+    planned = list(zip(batches.plan, positions, strict=True))
+    for plan, places in planned:
+        rows = zip(plan["origins"], places, strict=False)  # rows that fill up a fixed batch have no position
+        plan["names"] = [f"registered row {at + 1}" if origin == "test" else "" for origin, at in rows]
+    if not signature.batch:
+        planned = planned[len(SIZES) - 1 :]  # skip the small batches
+    for plan, places in planned:
+        _add_uncast(batches, signature, plan, test, places)
+
+
+def _add_other_sizes(batches: Batches, signature: Signature, count: int, random: np.random.Generator) -> None:
+    """Add `count` random rows for each further size of the free dimensions."""
+    for variant in range(1, signature.variants):
+        other = signature.variant(variant)
+        batches.cut(other, generated(other, count, random), ["random"] * count, (1, 64))
+
+
+def _add_refusable(batches: Batches, signature: Signature, random: np.random.Generator) -> None:
+    for origin, columns in refusable(signature, signature.batch or signature.at_once(REFUSABLE_ROWS), random):
+        count = _row_count(columns)
+        batches.cut(signature, columns, [origin] * count, (count,))
 
 
 def _add_again(batches: Batches, signature: Signature, count: int, names: list[str]) -> None:
@@ -117,7 +144,9 @@ def _add_again(batches: Batches, signature: Signature, count: int, names: list[s
     """
     rows = 0
     chosen: list[str] = []
-    for one in batches.plan[: 1 if signature.batch else count]:
+    if signature.batch:  # batches of a fixed size can't be joined
+        count = 1
+    for one in batches.plan[:count]:
         if rows >= AGAIN_ROWS or (len(chosen) > 4 and rows * signature.cost > AGAIN_CELLS):
             break
         rows += len(one["origins"])

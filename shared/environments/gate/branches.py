@@ -69,9 +69,11 @@ class Branches:
 
     def search(self, signature: Signature, seed: int) -> Columns | None:
         """Rows for which a comparison has an outcome that it did not have yet; None if there are none."""
+        if signature.batch is not None:
+            return None
         random = np.random.Generator(np.random.PCG64(seed))
         found: list[Columns] = []
-        for factor in FACTORS if signature.batch is None else ():
+        for factor in FACTORS:
             missing = self.missing()
             if not missing:
                 break
@@ -85,7 +87,9 @@ class Branches:
                 if len(hits):
                     found.append(self._nearest(signature, name, wanted, ordinary, wide, int(hits[0])))
                     self.seen[name][wanted] = True
-        return {name: np.concatenate([one[name] for one in found]) for name in found[0]} if found else None
+        if not found:
+            return None
+        return {name: np.concatenate([one[name] for one in found]) for name in found[0]}
 
     def missing(self) -> list[tuple[str, bool]]:
         """Comparisons with the outcome that they never had."""
@@ -100,7 +104,8 @@ class Branches:
         shown = []
         for name in node.input:
             value = numpy_helper.to_array(self._constants[name]) if name in self._constants else np.zeros(2)
-            shown.append(f"{value.item():.6g}" if value.size == 1 and value.dtype.kind in "fiu" else "…")
+            is_number = value.size == 1 and value.dtype.kind in "fiu"
+            shown.append(f"{value.item():.6g}" if is_number else "…")
         return f"{node.op_type}({', '.join(shown)})"
 
     def _outcomes(self, columns: Columns) -> dict[str, np.ndarray]:

@@ -12,7 +12,9 @@ import heapq
 
 from identity_nodes import without_identities
 from onnx import AttributeProto, GraphProto, ModelProto, NodeProto, TensorProto, ValueInfoProto, numpy_helper
-from onnx_graph import graphs
+from onnx_graph import graphs, subgraphs
+
+_STARTED, _COLOURED = 1, 2  # states of a node in the forward pass
 
 
 def canonical(model: ModelProto) -> bytes:
@@ -21,16 +23,16 @@ def canonical(model: ModelProto) -> bytes:
     taken = {value.name for value in (*model.graph.input, *model.graph.output)}
     out.graph.CopyFrom(_Graph(without_identities(model.graph), {}).rewritten({}, _Names(taken), top=True))
     out.graph.name = "model"
-    used = {("" if node.domain == "ai.onnx" else node.domain) for graph in graphs(out.graph) for node in graph.node}
+    used = {_short_domain(node.domain) for graph in graphs(out.graph) for node in graph.node}
     for opset in sorted(model.opset_import, key=lambda one: one.domain):
-        domain = "" if opset.domain == "ai.onnx" else opset.domain
+        domain = _short_domain(opset.domain)
         if domain in used | {""}:
             out.opset_import.add(domain=domain, version=opset.version)
     return out.SerializeToString(deterministic=True)
 
 
 class _Names:
-    """v0, v1, …, except names of inputs and outputs."""
+    """Generates the names v0, v1, …, and skips those that an input or output already has."""
 
     def __init__(self, taken: set[str]) -> None:
         self.taken, self.count = taken, 0
@@ -75,19 +77,19 @@ class _Graph:
             waiting = [start]
             while waiting:  # not recursive: graphs are deeper than Python's stack
                 index = waiting[-1]
-                if state.get(index) == 2:
+                if state.get(index) == _COLOURED:
                     waiting.pop()
                     continue
                 reads = self._reads_of(index)
-                before = [maker[n] for n in reads if n in maker and state.get(maker[n]) != 2]
-                if before and state.get(index) != 1:
-                    state[index] = 1
+                before = [maker[n] for n in reads if n in maker and state.get(maker[n]) != _COLOURED]
+                if before and state.get(index) != _STARTED:
+                    state[index] = _STARTED
                     waiting.extend(before)
                 elif before:
                     raise ValueError("the graph is not acyclic")
                 else:
                     self._colour_node(index)
-                    state[index] = 2
+                    state[index] = _COLOURED
                     waiting.pop()
 
     def _reads_of(self, index: int) -> list[str]:
@@ -96,13 +98,13 @@ class _Graph:
             node = self.graph.node[index]
             captured: set[str] = set()
             for attribute in node.attribute:
-                for graph in [attribute.g] if attribute.HasField("g") else attribute.graphs:
+                for graph in subgraphs(attribute):
                     captured |= _free_names(graph)
             self.reads[index] = [*node.input, *sorted(captured)]
         return self.reads[index]
 
     def _ordered_reads(self, index: int) -> list[tuple[str, str]]:
-        """The same in canonical order: inputs by position, captured values by colour."""
+        """The values that a node reads, each with its role: inputs by position, then captured values by colour."""
         count = len(self.graph.node[index].input)
         reads = self._reads_of(index)
         captured = sorted(reads[count:], key=lambda name: (self.colours.get(name, b""), name))
@@ -115,7 +117,7 @@ class _Graph:
         inner = []
         for attribute in sorted(node.attribute, key=lambda one: one.name):
             if attribute.type in (AttributeProto.GRAPH, AttributeProto.GRAPHS):
-                for graph in [attribute.g] if attribute.HasField("g") else attribute.graphs:
+                for graph in subgraphs(attribute):
                     inner.append(_Graph(graph, self.colours, self.depth + 1))
                     parts += [attribute.name.encode(), inner[-1].colour()]
             else:
@@ -174,18 +176,7 @@ class _Graph:
         order = self.order()
         for value in self.inputs:
             renamed[value.name] = value.name if top else names.next()
-        constants: list[str] = []
-        same: dict[bytes, str] = {}  # equal constants are kept once
-        wanted = [name for index in order for _, name in self._ordered_reads(index)]
-        for name in [*wanted, *(v.name for v in self.graph.output)]:
-            if name not in renamed and (name in self.constants or name in self.sparse):
-                if name not in keep and self.colours[name] in same:
-                    renamed[name] = same[self.colours[name]]
-                    continue
-                renamed[name] = name if name in keep else names.next()
-                constants.append(name)
-                if name not in keep:
-                    same[self.colours[name]] = renamed[name]
+        constants = self._name_constants(order, keep, renamed, names)
         for index in order:
             for name in self.graph.node[index].output:
                 if name:
@@ -193,24 +184,50 @@ class _Graph:
         for index in order:
             out.node.append(self._rewritten_node(index, renamed, names))
         for name in constants:
-            if name in self.constants:
-                tensor = out.initializer.add()
-                tensor.CopyFrom(self.constants[name])
-                tensor.name = renamed[name]
-            else:
-                sparse = out.sparse_initializer.add()
-                sparse.CopyFrom(self.sparse[name])
-                sparse.values.name = renamed[name]
+            self._add_constant(out, name, renamed[name])
         dims: dict[str, str] = {}
         for values, target in ((self.inputs, out.input), (self.graph.output, out.output)):
             for value in values:
                 target.append(_plain_value(value, renamed[value.name], dims))
         return out
 
+    def _name_constants(self, order: list[int], keep: set[str], renamed: dict[str, str], names: _Names) -> list[str]:
+        """Add the constants to `renamed` in the order of their first use. Returns the old names of those to store.
+
+        Equal constants are stored once, except those in `keep`, which keep their names.
+        """
+        stored: list[str] = []
+        by_colour: dict[bytes, str] = {}
+        used = [name for index in order for _, name in self._ordered_reads(index)]
+        used += [value.name for value in self.graph.output]
+        for name in used:
+            is_constant = name in self.constants or name in self.sparse
+            if name in renamed or not is_constant:
+                continue
+            colour = self.colours[name]
+            if name in keep:
+                renamed[name] = name
+                stored.append(name)
+            elif colour in by_colour:
+                renamed[name] = by_colour[colour]
+            else:
+                renamed[name] = by_colour[colour] = names.next()
+                stored.append(name)
+        return stored
+
+    def _add_constant(self, out: GraphProto, name: str, new_name: str) -> None:
+        if name in self.constants:
+            tensor = out.initializer.add()
+            tensor.CopyFrom(self.constants[name])
+            tensor.name = new_name
+        else:
+            sparse = out.sparse_initializer.add()
+            sparse.CopyFrom(self.sparse[name])
+            sparse.values.name = new_name
+
     def _rewritten_node(self, index: int, renamed: dict[str, str], names: _Names) -> NodeProto:
         node = self.graph.node[index]
-        domain = "" if node.domain == "ai.onnx" else node.domain
-        made = NodeProto(op_type=node.op_type, domain=domain)
+        made = NodeProto(op_type=node.op_type, domain=_short_domain(node.domain))
         made.input.extend(renamed.get(name, "") if name else "" for name in node.input)
         outputs = [renamed.get(name, "") if name else "" for name in node.output]
         made.output.extend(outputs)
@@ -228,6 +245,11 @@ class _Graph:
         return made
 
 
+def _short_domain(domain: str) -> str:
+    """The standard domain has two names; the canonical one is empty."""
+    return "" if domain == "ai.onnx" else domain
+
+
 def _free_names(graph: GraphProto) -> set[str]:
     """Names that a graph reads from enclosing graphs."""
     made = {o for node in graph.node for o in node.output} | {v.name for v in graph.input}
@@ -236,7 +258,7 @@ def _free_names(graph: GraphProto) -> set[str]:
     for node in graph.node:
         wanted |= set(node.input)
         for attribute in node.attribute:
-            for inner in [attribute.g] if attribute.HasField("g") else attribute.graphs:
+            for inner in subgraphs(attribute):
                 wanted |= _free_names(inner)
     return wanted - made - {""}
 

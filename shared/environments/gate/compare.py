@@ -28,22 +28,15 @@ class Comparison:
     ) -> None:
         self.session = session
         self.outputs = [{**one, **fact} for one, fact in zip(signature["outputs"], facts["outputs"], strict=True)]
-        scores = [one["name"] for one in self.outputs if one["role"] == "scores"]
+        first_scores = next((one["name"] for one in self.outputs if one["role"] == "scores"), None)
         self.scores_of = {  # label → the output with its scores
-            one["name"]: one.get("scores") or (scores[0] if scores else None)
-            for one in self.outputs
-            if one["role"] == "label"
+            one["name"]: one.get("scores") or first_scores for one in self.outputs if one["role"] == "label"
         }
-        self.measures = {
-            one["name"]: measures.Output(
-                one,
-                tolerances,
-                one.get("classes", signature["classes"])
-                if one["role"] == "label" or one["name"] in self.scores_of.values()
-                else None,
-            )
-            for one in self.outputs
-        }
+        self.measures: dict[str, measures.Output] = {}
+        for one in self.outputs:
+            has_classes = one["role"] == "label" or one["name"] in self.scores_of.values()
+            classes = one.get("classes", signature["classes"]) if has_classes else None
+            self.measures[one["name"]] = measures.Output(one, tolerances, classes)
         self.answered: dict[str, dict[str, int]] = {}
         self.errors: dict[str, list[str]] = {"native": [], "onnx": []}
         self.stability = {"rows": 0, "repeated": 0, "regrouped": 0}  # of the native model
@@ -71,18 +64,14 @@ class Comparison:
             batch.add_native(native, errors, list(self.measures))
             batch.count(self.answered, self.errors)
             if not batch.both:
-                self._name(batch, np.flatnonzero(np.isin(batch.origins, JUDGED)))
+                self._note_differing(batch, np.flatnonzero(np.isin(batch.origins, JUDGED)))
         if not self.ratios:
-            for name, one in self.measures.items():
-                one.scale_from([b.pair(name) for b in batches if b.origins and b.both and not b.uncast_of])
+            self._set_scales(batches)
         largest = 0.0
         for batch in batches:
-            if batch.uncast_of and batch.native is not None and (cast := by_name[batch.uncast_of]).native is not None:
-                rows = [i for i, origin in enumerate(batch.origins) if origin == "uncast"]
-                for name, one in self.measures.items():
-                    if len(cast.native[name]) == len(batch.native[name]) == len(batch.origins):
-                        one.add_cast(cast.native[name][rows], batch.native[name][rows])
-            elif batch.origins and batch.both and not batch.uncast_of:
+            if batch.uncast_of:
+                self._compare_cast(by_name[batch.uncast_of], batch)
+            elif batch.is_comparable:
                 largest = max(largest, self._add(batch))
             earlier = [by_name[name] for name in batch.again_of]
             if earlier and all(one.native is not None for one in (batch, *earlier)):
@@ -109,7 +98,20 @@ class Comparison:
             "outputs": [one.report() for one in self.measures.values()],
         }
 
-    def _name(self, batch: _Batch, rows: np.ndarray) -> None:
+    def _set_scales(self, batches: list[_Batch]) -> None:
+        for name, one in self.measures.items():
+            one.scale_from([batch.pair(name) for batch in batches if batch.is_comparable])
+
+    def _compare_cast(self, cast: _Batch, uncast: _Batch) -> None:
+        """Measure how much the cast of the test rows to the inputs' types changes the native answers."""
+        if cast.native is None or uncast.native is None:
+            return
+        rows = [i for i, origin in enumerate(uncast.origins) if origin == "uncast"]
+        for name, one in self.measures.items():
+            if len(cast.native[name]) == len(uncast.native[name]) == len(uncast.origins):
+                one.add_cast(cast.native[name][rows], uncast.native[name][rows])
+
+    def _note_differing(self, batch: _Batch, rows: np.ndarray) -> None:
         first, array = next(iter(batch.inputs.items()))
         for row in rows:
             name = batch.names[row] if row < len(batch.names) else ""
@@ -137,7 +139,9 @@ class Comparison:
         judged = np.isin(batch.origins, JUDGED)
         for name, one in self.measures.items():
             scores = self.scores_of.get(name)
-            native_scores = batch.native[scores] if scores is not None and batch.native is not None else None
+            native_scores = None
+            if scores is not None and batch.native is not None:
+                native_scores = batch.native[scores]
             ratios = one.add(batch.origins, *batch.pair(name), native_scores)
             any_of = np.maximum(any_of, ratios)
             jumps = one.output["jumps"] and not (scores and not self.measures[scores].output["jumps"])
@@ -151,7 +155,7 @@ class Comparison:
                 self.worst.append((float(smooth[row]), batch.row(row)))
         self.worst.sort(key=lambda one: -one[0])
         del self.worst[KEPT:]
-        self._name(batch, np.flatnonzero((any_of > 1) & judged))
+        self._note_differing(batch, np.flatnonzero((any_of > 1) & judged))
         for row in np.flatnonzero((any_of > 1) & judged):
             pile = self._outside[batch.origins[row] == "edge"]
             if len(pile) < KEPT:
@@ -194,6 +198,11 @@ class _Batch:
     @property
     def both(self) -> bool:
         return self.native is not None and self.onnx is not None
+
+    @property
+    def is_comparable(self) -> bool:
+        """Whether the batch has rows, and both models answered them."""
+        return bool(self.origins) and self.both and not self.uncast_of
 
     def pair(self, name: str) -> tuple[np.ndarray, np.ndarray]:
         native, onnx = self.native[name], self.onnx[name]  # type: ignore[index]

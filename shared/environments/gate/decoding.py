@@ -13,7 +13,7 @@ _LONGEST_ANSWER = 30  # tokens
 
 
 def decoded(model: Preprocessor, classes: list[str], sample: Sample, inputs: Row, outputs: Row) -> dict[str, Any]:
-    """Texts and numbers by name; none if the outputs are the result, as embeddings are."""
+    """The decoded texts and numbers by name. It is empty if the outputs need no decoding, like embeddings."""
     task, logits = model.about["task"], outputs.get("logits", np.zeros(0))
     if task == "classification":
         return {"label": classes[logits.argmax()], "score": _softmax(logits).max()}
@@ -34,13 +34,18 @@ def decoded(model: Preprocessor, classes: list[str], sample: Sample, inputs: Row
     tokens = tokenizer(*sample.texts, truncation=True, max_length=model.about["max_length"]).encodings[0]
     if task == "token-classification":
         return {"entities": _json(_entities(sample.texts[0], tokens, [classes[at] for at in logits.argmax(-1)]))}
+    return _answer(sample.texts[1], tokens, outputs)
+
+
+def _answer(text: str, tokens: Any, outputs: Row) -> dict[str, Any]:
+    """The most probable span of the context `text`, and its probability."""
     context = [at for at, part in enumerate(tokens.sequence_ids) if part == 1]
     if not context:
         return {"answer": "", "score": np.float32(0)}
     starts, ends = (_softmax(outputs[name][[0, *context]])[1:] for name in ("start_logits", "end_logits"))
     spans = np.tril(np.triu(np.outer(starts, ends)), _LONGEST_ANSWER - 1)
     first, last = (tokens.offsets[context[at]] for at in np.unravel_index(spans.argmax(), spans.shape))
-    return {"answer": sample.texts[1][first[0] : last[1]].strip(), "score": spans.max()}
+    return {"answer": text[first[0] : last[1]].strip(), "score": spans.max()}
 
 
 def _entities(text: str, tokens: Any, labels: list[str]) -> list[tuple[str, str]]:

@@ -6,6 +6,7 @@ of the ONNX graph, within the tolerance. The first node whose correct value is f
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
@@ -18,6 +19,7 @@ from rows import Columns, Signature
 
 ROWS = 2  # with a single row, exchanged axes go unnoticed
 MAX_VALUES = 20_000
+MAX_NAME = 200  # characters of a stage's name
 
 
 def sample(signature: Signature, outside: list[Columns]) -> Batches:
@@ -34,34 +36,53 @@ def sample(signature: Signature, outside: list[Columns]) -> Batches:
 def first_disagreement(data: bytes, batches: Batches, stages: Any, tolerances: dict[str, Any]) -> dict[str, Any] | None:
     """The first wrong node of the graph, and the first native stage after it that the graph lacks, if any."""
     batch = batches.plan[0]["batch"]
-    native = {key.split("/", 1)[1]: stages[key] for key in stages.files if key.startswith(f"{batch}/")}
+    native = _of_batch(stages, batch)
     native = {name: array.astype(np.float64) for name, array in native.items() if _is_distinctive(array)}
-    given = {key.split("/", 1)[1]: array for key, array in batches.arrays.items() if key.startswith(f"{batch}/")}
+    given = _of_batch(batches.arrays, batch)
     model = onnx.load_model_from_string(data)
     values = _all_values(model, given)
-    found: dict[str, int] = {}  # value of the graph → the last stage that it equals
-    missed: list[int] = []
-    for index, stage in enumerate(native.values()):
-        names = [name for name, value in values.items() if _gap(stage, value, tolerances) == 0.0]
-        found.update(dict.fromkeys(names, index))
-        if not names:
-            missed.append(index)
+    found, missed = _match_stages(native, values, tolerances)
     node = _first_wrong(model.graph, {*found, *given})
     above = _ancestors(model.graph, node) if node is not None else found
     last = max((found[name] for name in above if name in found), default=-1)
     lost = next((index for index in missed if index > last), None)
     if node is None and lost is None:
         return None
-    names, stage = list(native), list(native.values())[lost] if lost is not None else None
-    gaps = [_gap(stage, value, tolerances) for value in values.values()] if stage is not None else []
-    return {
-        "stage": names[lost][:200] if lost is not None else "",
-        "after": names[last][:200] if last >= 0 else "",
-        "difference": min((gap for gap in gaps if gap is not None), default=None),
-        "scale": _size(stage) if stage is not None else None,
-        "node": next(name for name in node.output if name) if node is not None else "",
-        "operator": node.op_type if node is not None else "",
-    }
+    names = list(native)
+    place: dict[str, Any] = {"stage": "", "after": "", "difference": None, "scale": None, "node": "", "operator": ""}
+    if lost is not None:
+        stage = native[names[lost]]
+        place["stage"] = names[lost][:MAX_NAME]
+        place["difference"] = _smallest_gap(stage, values, tolerances)
+        place["scale"] = _size(stage)
+    if last >= 0:
+        place["after"] = names[last][:MAX_NAME]
+    if node is not None:
+        place["node"] = next(name for name in node.output if name)
+        place["operator"] = node.op_type
+    return place
+
+
+def _of_batch(arrays: Mapping[str, np.ndarray], batch: str) -> Columns:
+    """The arrays with keys `batch/name`, by name."""
+    return {key.split("/", 1)[1]: arrays[key] for key in arrays if key.startswith(f"{batch}/")}
+
+
+def _match_stages(native: Columns, values: Columns, tolerances: dict[str, Any]) -> tuple[dict[str, int], list[int]]:
+    """The position of the last stage that each value of the graph equals, and the stages that no value equals."""
+    found: dict[str, int] = {}
+    missed: list[int] = []
+    for index, stage in enumerate(native.values()):
+        names = [name for name, value in values.items() if _gap(stage, value, tolerances) == 0.0]
+        found.update(dict.fromkeys(names, index))
+        if not names:
+            missed.append(index)
+    return found, missed
+
+
+def _smallest_gap(stage: np.ndarray, values: Columns, tolerances: dict[str, Any]) -> float | None:
+    gaps = [_gap(stage, value, tolerances) for value in values.values()]
+    return min((gap for gap in gaps if gap is not None), default=None)
 
 
 def _first_wrong(graph: onnx.GraphProto, right: set[str]) -> onnx.NodeProto | None:
@@ -76,9 +97,8 @@ def _first_wrong(graph: onnx.GraphProto, right: set[str]) -> onnx.NodeProto | No
             wrong |= {name for name in node.input if name and name not in right}
     constants = {tensor.name for tensor in graph.initializer}
     for node in graph.node:
-        if any(name in wrong for name in node.output) and not any(
-            name in wrong and name not in constants for name in node.input
-        ):
+        has_wrong_input = any(name in wrong and name not in constants for name in node.input)
+        if not has_wrong_input and any(name in wrong for name in node.output):
             return node
     return None
 
@@ -92,7 +112,8 @@ def _ancestors(graph: onnx.GraphProto, last: onnx.NodeProto) -> set[str]:
         name = waiting.pop()
         if name and name not in seen:
             seen.add(name)
-            waiting.extend(makers[name].input if name in makers else ())
+            if name in makers:
+                waiting.extend(makers[name].input)
     return seen
 
 

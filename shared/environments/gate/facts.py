@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Iterable
 from typing import Any
 
 import onnx
 import onnxruntime
 from admit import Refused
 from onnx import ModelProto, NodeProto, TensorProto
-from onnx_graph import DTYPES, graphs
+from onnx_graph import DTYPES, graphs, subgraphs
 
 # Discontinuous operators: a rounding error in their input can change their output by much more; so does Cast to
 # integers. This matters only if a floating-point input depends on the model's inputs.
@@ -37,30 +39,13 @@ INTEGERS = {TensorProto.INT64, TensorProto.INT32, TensorProto.INT16, TensorProto
 
 def facts(model: ModelProto, inferred: ModelProto, signature: dict[str, Any]) -> dict[str, Any]:
     """The facts of a model; `inferred` has its inferred types. Raises Refused on a wrong signature."""
-    stated = [(one["name"], one["dtype"], _without_names(one["shape"][1:])) for one in signature["inputs"]]
-    found = [(v.name, dtype_of(v), _shape(v)[1:]) for v in model.graph.input]
-    if stated != found:
-        raise Refused(f"the model's inputs are {found}, but its signature says {stated}")
-    for one, value in zip(signature["inputs"], model.graph.input, strict=True):
-        fixed = (_shape(value) or [None])[0]
-        if fixed is not None and one["shape"][:1] != [fixed]:
-            raise Refused(f"the input {value.name!r} takes {fixed} rows, but its signature says {one['shape'][:1]}")
-    names = [value.name for value in model.graph.output]
-    if names != [one["name"] for one in signature["outputs"]]:
-        raise Refused(f"the model's outputs are {names}, but its signature says otherwise")
-    for value in model.graph.output:
-        if dtype_of(value) == "other":
-            raise Refused(f"the output {value.name!r} is not a tensor of numbers or text")
+    _check_inputs(model, signature)
+    _check_outputs(model, signature)
     flow = _Flow(inferred)
-    operators: dict[str, int] = {}
-    for graph in graphs(model.graph):
-        for node in graph.node:
-            name = f"{node.domain}.{node.op_type}" if node.domain == "com.microsoft" else node.op_type
-            operators[name] = operators.get(name, 0) + 1
     return {
         "ir": model.ir_version,
         "opset": {one.domain or "ai.onnx": one.version for one in model.opset_import},
-        "operators": dict(sorted(operators.items())),
+        "operators": _operator_counts(model),
         "parameters": sum(_size(t) for graph in graphs(model.graph) for t in graph.initializer),
         "onnx": onnx.__version__,
         "runtime": onnxruntime.__version__,
@@ -75,6 +60,35 @@ def dtype_of(value: onnx.ValueInfoProto) -> str:
     return DTYPES.get(value.type.tensor_type.elem_type, "other")
 
 
+def _check_inputs(model: ModelProto, signature: dict[str, Any]) -> None:
+    stated = [(one["name"], one["dtype"], _without_names(one["shape"][1:])) for one in signature["inputs"]]
+    found = [(v.name, dtype_of(v), _shape(v)[1:]) for v in model.graph.input]
+    if stated != found:
+        raise Refused(f"the model's inputs are {found}, but its signature says {stated}")
+    for one, value in zip(signature["inputs"], model.graph.input, strict=True):
+        fixed = (_shape(value) or [None])[0]
+        if fixed is not None and one["shape"][:1] != [fixed]:
+            raise Refused(f"the input {value.name!r} takes {fixed} rows, but its signature says {one['shape'][:1]}")
+
+
+def _check_outputs(model: ModelProto, signature: dict[str, Any]) -> None:
+    names = [value.name for value in model.graph.output]
+    if names != [one["name"] for one in signature["outputs"]]:
+        raise Refused(f"the model's outputs are {names}, but its signature says otherwise")
+    for value in model.graph.output:
+        if dtype_of(value) == "other":
+            raise Refused(f"the output {value.name!r} is not a tensor of numbers or text")
+
+
+def _operator_counts(model: ModelProto) -> dict[str, int]:
+    counts: Counter[str] = Counter()
+    for graph in graphs(model.graph):
+        for node in graph.node:
+            name = f"{node.domain}.{node.op_type}" if node.domain == "com.microsoft" else node.op_type
+            counts[name] += 1
+    return dict(sorted(counts.items()))
+
+
 class _Flow:
     """The data flow between all values, subgraphs included, with their types. Canonical names are unique."""
 
@@ -83,29 +97,37 @@ class _Flow:
         self.types: dict[str, str] = {}
         self.maker: dict[str, NodeProto] = {}
         self.reads: dict[str, list[str]] = {}
-        uses: dict[str, list[str]] = {}
         for graph in graphs(inferred.graph):
             for value in (*graph.value_info, *graph.input, *graph.output):
                 self.types[value.name] = dtype_of(value)
             for tensor in graph.initializer:
                 self.types[tensor.name] = DTYPES.get(tensor.data_type, "other")
             for node in graph.node:
-                inner = [g for a in node.attribute for g in ([a.g] if a.HasField("g") else a.graphs)]
-                given = [*node.input, *(value.name for one in inner for value in one.output)]
-                self.maker.update(dict.fromkeys(node.output, node))
-                self.reads.update(dict.fromkeys(node.output, given))
-                self.reads.update({value.name: list(node.input) for one in inner for value in one.input})
+                self._add_node(node)
+        self.from_inputs = self._dependent_values(inferred.graph) - self._counts(inferred.graph)
+
+    def _add_node(self, node: NodeProto) -> None:
+        inner = [graph for attribute in node.attribute for graph in subgraphs(attribute)]
+        given = [*node.input, *(value.name for one in inner for value in one.output)]
+        self.maker.update(dict.fromkeys(node.output, node))
+        self.reads.update(dict.fromkeys(node.output, given))
+        self.reads.update({value.name: list(node.input) for one in inner for value in one.input})
+
+    def _dependent_values(self, graph: onnx.GraphProto) -> set[str]:
+        """The graph's inputs, and all values that depend on them."""
+        uses: dict[str, list[str]] = {}
         for name, given in self.reads.items():
             for one in given:
                 uses.setdefault(one, []).append(name)
-        # Values that depend on the model's inputs.
-        self.from_inputs = _reached([value.name for value in inferred.graph.input], uses)
-        # Floats that only count booleans, such as the sum of an attention mask, have no rounding errors.
+        return _reached([value.name for value in graph.input], uses)
+
+    def _counts(self, graph: onnx.GraphProto) -> set[str]:
+        """Booleans and the values that only count them, such as the sum of an attention mask. They are exact."""
         counts = {name for name, dtype in self.types.items() if dtype == "bool"}
-        for node in inferred.graph.node:
+        for node in graph.node:
             if node.op_type in (*MOVES, "ReduceSum") and node.input[0] in counts:
                 counts.update(node.output)
-        self.from_inputs -= counts
+        return counts
 
     def ancestors(self, name: str) -> set[str]:
         """A value and all values that it is computed from."""
@@ -147,11 +169,6 @@ def _output(value: onnx.ValueInfoProto, flow: _Flow) -> dict[str, Any]:
     above = flow.ancestors(value.name)
     nodes = {id(node): node for node in (flow.maker.get(name) for name in above) if node is not None}.values()
     types = {flow.types.get(name) for name in above}
-    single = "float32" in types or any(node.op_type in FLOAT32_INSIDE for node in nodes)
-    # Half precision gets its wide tolerance only if the model's inputs have it. Otherwise a conversion that loses
-    # precision would loosen its own tolerance.
-    half = flow.half and "float16" in types
-    precision = "float16" if half else "float32" if single or "float16" in types else "float64"
     last = flow.maker.get(value.name)
     while last is not None and last.op_type in MOVES:
         last = flow.maker.get(last.input[0])
@@ -159,11 +176,22 @@ def _output(value: onnx.ValueInfoProto, flow: _Flow) -> dict[str, Any]:
     return {
         "name": value.name,
         "dtype": dtype_of(value),
-        "precision": precision,
+        "precision": _precision(types, nodes, has_half_inputs=flow.half),
         "jumps": jumps,
         "probability": last is not None and last.op_type in PROBABILITIES,
         "nan_open": sorted({node.op_type for node in nodes if flow.is_undefined_for_nan(node)}),
     }
+
+
+def _precision(types: set[str | None], nodes: Iterable[NodeProto], *, has_half_inputs: bool) -> str:
+    """The lowest precision of a computation with these types and nodes."""
+    if "float16" in types:
+        # Half precision gets its wide tolerance only if the model's inputs have it. Otherwise a conversion that loses
+        # precision would loosen its own tolerance.
+        return "float16" if has_half_inputs else "float32"
+    if "float32" in types or any(node.op_type in FLOAT32_INSIDE for node in nodes):
+        return "float32"
+    return "float64"
 
 
 def _shape(value: onnx.ValueInfoProto) -> list[int | None]:

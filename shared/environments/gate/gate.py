@@ -27,6 +27,7 @@ from weights import DATA, Weights
 
 MIN_REAL_ROWS = 8  # for a reduced model
 MAX_CALIBRATION = 64  # rows
+MIN_CALIBRATION_STEP = 3  # at most every third row calibrates
 
 
 @dataclass(frozen=True)
@@ -45,6 +46,13 @@ class Inputs:
     batches: batches.Batches
     summary: str
     registered: int  # rows
+
+    @property
+    def basis(self) -> str:
+        """The source of the rows, as in `Signature.basis`."""
+        if self.signature:
+            return self.signature.basis
+        return "data" if self.registered else "none"
 
 
 @dataclass(frozen=True)
@@ -89,40 +97,16 @@ def gate(candidate: Path, target: Path, signature: dict[str, Any], options: dict
                 "float32_milliseconds": loss.milliseconds(open_session(full), made.batches),
             }
     found["one_sided"] = comparisons.cover(made.signature, made.batches, start)
-    found["basis"] = made.signature.basis if made.signature else "data" if made.registered else "none"
+    found["basis"] = made.basis
     found |= {"test_data": made.summary, "test_rows": made.registered}
     return Gated(found, session, made, start)
 
 
 def inputs(seed: int, signature: dict[str, Any], folders: Folders, *, calibration: bool = False) -> Inputs:
     """The inputs for the comparison, or for a `calibration`. The same arguments give the same rows. Raises Refused."""
-
-    def chosen(count: int, summary: str) -> np.ndarray:
-        """A loss is never measured on the rows that the model was calibrated with."""
-        if signature.get("reduced") and count < MIN_REAL_ROWS and not signature.get("certified"):
-            raise Refused(
-                f"the loss of {signature['reduced']} is measured on at least {MIN_REAL_ROWS} real rows (the data: "
-                f"{summary}): add --example FILE with more"
-            )
-        step = max(3, count // MAX_CALIBRATION)
-        return np.flatnonzero(((np.arange(count) % step == 0) & bool(signature.get("calibrated"))) == calibration)
-
-    test, rows = folders.test, signature.get("rows")
     if signature.get("processing"):
-        model = Preprocessor(folders.processor, signature["processing"])
-        real, count, summary = sample_batches.registered(model, signature, test) if test else ([], 0, "none")
-        real = [real[at] for at in chosen(len(real), summary)]
-        try:
-            return Inputs(None, sample_batches.make(model, signature["inputs"], real, seed, rows), summary, count)
-        except Unusable as error:
-            raise Refused(str(error)) from error
-    Signature.of(signature, None)  # refuses a bad signature before test data are read
-    table, summary = test_data.read(test, signature) if test else (None, "none")
-    count = len(next(iter(table.values()))) if table else 0
-    if len(kept := chosen(count, summary)) < count and table:
-        table = {name: array[kept] for name, array in table.items()}
-    known = Signature.of(signature, table)
-    return Inputs(known, batches.make(known, table, seed, rows), summary, count)
+        return _sample_inputs(seed, signature, folders, calibration=calibration)
+    return _array_inputs(seed, signature, folders, calibration=calibration)
 
 
 def save(arrays: dict[str, Any], path: Path) -> None:
@@ -151,6 +135,58 @@ def open_session(data: bytes | Path) -> onnxruntime.InferenceSession:
     if session.get_providers() != ["CPUExecutionProvider"]:
         raise Refused(f"ONNX Runtime fell back to {session.get_providers()}")
     return session
+
+
+def _sample_inputs(seed: int, signature: dict[str, Any], folders: Folders, *, calibration: bool) -> Inputs:
+    """The inputs of a model that has a preprocessor."""
+    model = Preprocessor(folders.processor, signature["processing"])
+    real: list[sample_batches.Named] = []
+    count, summary = 0, "none"
+    if folders.test:
+        real, count, summary = sample_batches.registered(model, signature, folders.test)
+    _check_enough_rows(signature, len(real), summary)
+    real = [real[at] for at in _usable_rows(signature, len(real), calibration=calibration)]
+    try:
+        made = sample_batches.make(model, signature["inputs"], real, seed, signature.get("rows"))
+    except Unusable as error:
+        raise Refused(str(error)) from error
+    return Inputs(None, made, summary, count)
+
+
+def _array_inputs(seed: int, signature: dict[str, Any], folders: Folders, *, calibration: bool) -> Inputs:
+    """The inputs of a model without a preprocessor."""
+    Signature.of(signature, None)  # refuses a bad signature before test data are read
+    table, summary = None, "none"
+    if folders.test:
+        table, summary = test_data.read(folders.test, signature)
+    count = len(next(iter(table.values()))) if table else 0
+    _check_enough_rows(signature, count, summary)
+    kept = _usable_rows(signature, count, calibration=calibration)
+    if table and len(kept) < count:
+        table = {name: array[kept] for name, array in table.items()}
+    known = Signature.of(signature, table)
+    return Inputs(known, batches.make(known, table, seed, signature.get("rows")), summary, count)
+
+
+def _check_enough_rows(signature: dict[str, Any], count: int, summary: str) -> None:
+    measures_loss = signature.get("reduced") and not signature.get("certified")
+    if measures_loss and count < MIN_REAL_ROWS:
+        raise Refused(
+            f"the loss of {signature['reduced']} is measured on at least {MIN_REAL_ROWS} real rows (the data: "
+            f"{summary}): add --example FILE with more"
+        )
+
+
+def _usable_rows(signature: dict[str, Any], count: int, *, calibration: bool) -> np.ndarray:
+    """The positions of the registered rows for the calibration, or else for the comparison.
+
+    No row serves both, so that a loss is never measured on rows that the model was calibrated with.
+    """
+    calibrates = np.zeros(count, dtype=bool)
+    if signature.get("calibrated"):
+        step = max(MIN_CALIBRATION_STEP, count // MAX_CALIBRATION)
+        calibrates[::step] = True
+    return np.flatnonzero(calibrates if calibration else ~calibrates)
 
 
 def _checked(model: onnx.ModelProto, signature: dict[str, Any]) -> tuple[onnx.ModelProto, dict[str, Any]]:

@@ -13,11 +13,9 @@ def without_identities(graph: GraphProto, outer: dict[str, str] | None = None) -
     out = GraphProto()
     out.CopyFrom(graph)
     del out.node[:]
-    source: dict[str, str] = {}  # of an Identity's output
-    for node in graph.node:
-        if _is_identity(node):
-            source[node.output[0]] = source.get(node.input[0], node.input[0])
-    computed = {name for node in graph.node if not _is_identity(node) for name in node.output if name}
+    source = _sources(graph)
+    kept = [node for node in graph.node if not _is_identity(node)]
+    computed = {name for node in kept for name in node.output if name}
     renamed = dict(outer or {})
     copies: list[tuple[str, str]] = []
     seen: set[str] = set()
@@ -27,16 +25,24 @@ def without_identities(graph: GraphProto, outer: dict[str, str] | None = None) -
             seen.add(origin)
             renamed[origin] = value.name
         elif origin in computed or value.name in source:
-            out.output[position].name = f"{value.name}/{position}" if outer is not None else value.name
+            out.output[position].name = value.name if outer is None else f"{value.name}/{position}"
             copies.append((origin, out.output[position].name))
     for name, origin in source.items():
         renamed[name] = renamed.get(origin, origin)
-    for node in graph.node:
-        if not _is_identity(node):
-            out.node.append(_renamed(node, renamed))
+    for node in kept:
+        out.node.append(_renamed(node, renamed))
     for origin, name in copies:
         out.node.add(op_type="Identity", input=[renamed.get(origin, origin)], output=[name])
     return out
+
+
+def _sources(graph: GraphProto) -> dict[str, str]:
+    """The original value behind the output of each Identity node."""
+    source: dict[str, str] = {}
+    for node in graph.node:
+        if _is_identity(node):
+            source[node.output[0]] = source.get(node.input[0], node.input[0])
+    return source
 
 
 def _is_identity(node: NodeProto) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from admit import Refused
@@ -23,12 +23,20 @@ DTYPES = {
 }  # fmt: skip
 
 
+class Part(NamedTuple):
+    """The values in one file."""
+
+    name: str
+    rows: int
+    values: Values
+
+
 @dataclass
 class Feed:
-    """Arrays by input, and the files that they are from, each with its number of rows."""
+    """Arrays by input, and the files that they are from."""
 
     arrays: dict[str, np.ndarray] = field(default_factory=dict)
-    files: list[list[tuple[str, int, Values]]] = field(default_factory=list)  # for each --input
+    files: list[list[Part]] = field(default_factory=list)  # for each --input
 
     def origins(self) -> dict[str, Any]:
         """The file and the line of each row, as far as they tell the rows apart."""
@@ -52,7 +60,7 @@ class Feed:
 
 
 def read(options: dict[str, Any], inputs: list[Any], report: Report) -> Feed:
-    """The files in the options of run.py. Raises Refused or Unreadable."""
+    """Read the input files that the options of run.py list. Raises Refused or Unreadable."""
     wanted = {one.name: one for one in inputs}
     ranges = options["rules"].get("ranges", {})
     described = [
@@ -66,17 +74,12 @@ def read(options: dict[str, Any], inputs: list[Any], report: Report) -> Feed:
         if name and name not in wanted:
             raise Refused(f"the model has no input {name!r}: {describe(inputs)}")
         reader = replace(whole, inputs=[one for one in described if name in ("", one["name"])])
-        parts = []
-        for source in _sources(Path(file["path"]), file["file"], reader):
-            values = reader.read(source)
-            arrays = {key: _shaped(array, wanted[key]) for key, array in values.arrays.items()}
-            rows = max((len(np.atleast_1d(array)) for array in arrays.values()), default=0)
-            parts.append((source.name, rows, replace(values, arrays=arrays)))
-        for key, array in parts[0][2].arrays.items():
+        parts = [_read_part(source, reader, wanted) for source in _sources(Path(file["path"]), file["file"], reader)]
+        for key in parts[0].values.arrays:
             if key in feed.arrays:
                 raise Refused(f"input {key!r} is given twice")
             with sources.naming(file["file"]):
-                feed.arrays[key] = np.concatenate([one.arrays[key] for *_, one in parts]) if parts[1:] else array
+                feed.arrays[key] = _joined(parts, key)
         feed.files.append(parts)
     missing = [name for name in wanted if name not in feed.arrays]
     if missing:
@@ -103,6 +106,19 @@ def _sources(path: Path, name: str, reader: Reader) -> list[sources.Source]:
     if unused := sorted(one.name for one in set(everything) - set(found)):
         reader.report.add("unused", listed(unused))
     return found
+
+
+def _read_part(source: sources.Source, reader: Reader, inputs: dict[str, Any]) -> Part:
+    values = reader.read(source)
+    arrays = {key: _shaped(array, inputs[key]) for key, array in values.arrays.items()}
+    rows = max((len(np.atleast_1d(array)) for array in arrays.values()), default=0)
+    return Part(source.name, rows, replace(values, arrays=arrays))
+
+
+def _joined(parts: list[Part], name: str) -> np.ndarray:
+    """The rows of an input from all files."""
+    arrays = [part.values.arrays[name] for part in parts]
+    return np.concatenate(arrays) if len(arrays) > 1 else arrays[0]
 
 
 def _shaped(array: np.ndarray, one: Any) -> np.ndarray:

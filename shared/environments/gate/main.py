@@ -51,7 +51,8 @@ def main() -> None:
     parser.add_argument("--out", required=True)
     args = parser.parse_args()
     requests, out = Path(args.requests), Path(args.out)
-    work = _Work(requests, Folders(Path(args.test) if args.test else None, requests.with_name("processor")), out)
+    test = Path(args.test) if args.test else None
+    work = _Work(requests, Folders(test, requests.with_name("processor")), out)
     number = 0
     try:
         while True:

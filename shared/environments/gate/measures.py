@@ -19,7 +19,8 @@ class Output:
     """
 
     def __init__(self, output: dict[str, Any], tolerances: dict[str, Any], classes: list[Any] | None) -> None:
-        self.output, self.classes = output, None if classes is None else [str(c) for c in classes]
+        self.output = output
+        self.classes = None if classes is None else [str(c) for c in classes]
         self.is_label = output["role"] == "label" or output["dtype"] == "string"
         self.has_classes = self.is_label
         exact = {"absolute": 0.0, "relative": 0.0}
@@ -47,7 +48,8 @@ class Output:
             with np.errstate(all="ignore"):
                 sizes.append(np.sqrt(np.sum(np.where(finite, numbers, 0.0) ** 2, axis=0) / finite.sum(axis=0)))
         columns = [column[np.isfinite(column)] for column in np.array(sizes).T]
-        self.scale = np.array([np.median(column) if len(column) else 0.0 for column in columns] or [0.0])
+        medians = [np.median(column) if len(column) else 0.0 for column in columns]
+        self.scale = np.array(medians or [0.0])
         if self.output["probability"]:
             self.scale = np.maximum(self.scale, LEAST_PROBABILITY)
 
@@ -60,6 +62,8 @@ class Output:
         count = len(origins)
         ratios = np.full(count, np.inf)
         by_row = native.ndim > 0 and native.shape[0] == count
+        if scores is not None and scores.shape[:1] != (count,):
+            scores = None
         comparable = _squeezed(native) == _squeezed(onnx) and (
             self.is_label or not (_is_text(native) or _is_text(onnx))
         )
@@ -74,7 +78,7 @@ class Output:
             a, b = native, onnx.reshape(native.shape)
             judge_nan = origin != "nan"  # a model that answers NaN to NaN does not support missing values
             if by_row:
-                beside = scores[rows] if scores is not None and scores.shape[:1] == (count,) else None
+                beside = None if scores is None else scores[rows]
                 ratios[rows] = self._compare(into, a[rows], b[rows], beside, judge_nan=judge_nan)
             else:
                 ratios[rows] = self._compare(

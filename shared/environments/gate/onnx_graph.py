@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from onnx import GraphProto, TensorProto
+from onnx import AttributeProto, GraphProto, TensorProto
 
 DTYPES = {
     TensorProto.FLOAT: "float32",
@@ -29,8 +29,15 @@ def graphs(graph: GraphProto) -> list[GraphProto]:
         found.append(one)
         for node in one.node:
             for attribute in node.attribute:
-                waiting += [attribute.g] if attribute.HasField("g") else attribute.graphs
+                waiting += subgraphs(attribute)
     return found
+
+
+def subgraphs(attribute: AttributeProto) -> list[GraphProto]:
+    """The graphs directly in an attribute, such as the body of a Loop. Most attributes have none."""
+    if attribute.HasField("g"):
+        return [attribute.g]
+    return list(attribute.graphs)
 
 
 def tensors(graph: GraphProto) -> list[TensorProto]:

@@ -60,7 +60,9 @@ class ProviderSession:
         """Milliseconds per provider so far. Raises Refused if a node ran on another provider than requested."""
         if self._profiled is None:
             self._profiled = _profiled(Path(self.session.end_profiling()))
-            others = set(self._profiled) - {self._target.provider} - ({CPU} if self._target.allow_cpu else set())
+            others = set(self._profiled) - {self._target.provider}
+            if self._target.allow_cpu:
+                others.discard(CPU)
             if others:
                 raise Refused(f"{', '.join(sorted(others))} ran nodes, though {self._target.provider} was requested")
         return self._profiled

@@ -24,10 +24,12 @@ def method(model: ModelProto, dtype: str) -> str:
     """How a model is reduced. Raises Refused if it has nothing to reduce."""
     if not _matrices(model):
         raise Refused(f"{dtype} is for neural networks with weights in float32: this model has none")
+    if dtype == "float16":
+        return FLOAT16
     operators = [node.op_type for node in model.graph.node]
     # The activations of transformers have outliers, so a fixed scale ruins them.
     has_attention = operators.count("Softmax") > 1 or {"LayerNormalization", "Attention"} & set(operators)
-    return FLOAT16 if dtype == "float16" else DYNAMIC if has_attention else STATIC
+    return DYNAMIC if has_attention else STATIC
 
 
 def to_float16(model: ModelProto, weights: Weights) -> None:

@@ -44,10 +44,7 @@ class Signature:
         stated = document.get("sizes") or {}
         sizes: dict[str, tuple[int, ...]] = {}
         for one in inputs:
-            if one["dtype"] not in DTYPES:
-                raise Refused(f"the input {one['name']!r} has dtype {one['dtype']!r}; supported: {', '.join(DTYPES)}")
-            if not one["shape"]:
-                raise Refused(f"the input {one['name']!r} is a scalar: give it a first axis for the batch")
+            _check_type(one)
             for axis, name in _free(one):
                 wanted = tuple(int(size) for size in stated.get(name, SIZES))
                 if not wanted or min(wanted) < 1:
@@ -55,9 +52,7 @@ class Signature:
                 if test is not None:  # all its rows have one size
                     wanted = (test[one["name"]].shape[axis], *wanted)
                 sizes.setdefault(name, tuple(dict.fromkeys(wanted)))
-        fixed = {one["shape"][0] for one in inputs if isinstance(one["shape"][0], int)}
-        if len(fixed) > 1 or min(fixed, default=1) < 1:
-            raise Refused(f"the model's inputs have batches of {sorted(fixed)} rows: they must have the same size")
+        _check_batch_sizes(inputs)
         signature = cls(inputs, sizes, test, row_size=document.get("row_size", 0))
         widest = max(signature.variant(which).width for which in range(signature.variants))
         if widest > MAX_WIDTH:
@@ -66,9 +61,11 @@ class Signature:
 
     @property
     def basis(self) -> str:
-        """What the rows are derived from: registered `data`, the `description` of all inputs, or `none`."""
+        """The source of the generated rows: registered `data`, the `description` of all inputs, or `none`."""
+        if self.test is not None:
+            return "data"
         described = all(one["dtype"] in ("bool", *WHOLE_RANGE) or HINTS & one.keys() for one in self.inputs)
-        return "data" if self.test is not None else "description" if described else "none"
+        return "description" if described else "none"
 
     @property
     def batch(self) -> int | None:
@@ -90,12 +87,12 @@ class Signature:
         return sum(math.prod(self.inner(one)) for one in self.inputs)
 
     def at_once(self, rows: int) -> int:
-        """So many rows for a batch, or fewer if they are heavy."""
+        """The size of a batch: `rows`, or fewer if the rows are heavy."""
         return min(rows, HEAVY_BATCH) if self.row_size else rows
 
     @property
     def cost(self) -> int:
-        """The numbers of a row that limit the count of rows."""
+        """How many numbers a row needs. This limits the number of rows."""
         return max(1, self.width, self.row_size)
 
     def inner(self, one: dict[str, Any]) -> list[int]:
@@ -137,6 +134,19 @@ class Signature:
             low, high = self.bounds(one)
             values = np.clip(np.rint(values), low, high)
         return cast(_clip(one, values), one["dtype"])
+
+
+def _check_type(one: dict[str, Any]) -> None:
+    if one["dtype"] not in DTYPES:
+        raise Refused(f"the input {one['name']!r} has dtype {one['dtype']!r}; supported: {', '.join(DTYPES)}")
+    if not one["shape"]:
+        raise Refused(f"the input {one['name']!r} is a scalar: give it a first axis for the batch")
+
+
+def _check_batch_sizes(inputs: list[dict[str, Any]]) -> None:
+    fixed = {one["shape"][0] for one in inputs if isinstance(one["shape"][0], int)}
+    if len(fixed) > 1 or min(fixed, default=1) < 1:
+        raise Refused(f"the model's inputs have batches of {sorted(fixed)} rows: they must have the same size")
 
 
 def _checked(one: dict[str, Any]) -> dict[str, Any]:
@@ -189,7 +199,8 @@ def edges(signature: Signature, random: np.random.Generator) -> Columns:
             out[one["name"]] = _random(signature, one, 10, random)
             continue
         low, high = signature.bounds(one)
-        tiny = np.full(inner, float(np.finfo(one["dtype"]).smallest_subnormal) if "float" in one["dtype"] else 0)
+        smallest = float(np.finfo(one["dtype"]).smallest_subnormal) if "float" in one["dtype"] else 0
+        tiny = np.full(inner, smallest)
         corner = np.where(random.random(tuple(inner)) < 0.5, low, high)
         middle, half = (low + high) / 2, (high - low) / 2
         rows = [np.zeros(inner), np.ones(inner), -np.ones(inner), low, high, corner, low + high - corner]
@@ -240,8 +251,8 @@ def _random(signature: Signature, one: dict[str, Any], count: int, random: np.ra
         return _texts(one, inner, count, random, known)
     if one["dtype"] == "bool":
         return random.random((count, *inner)) < 0.5
-    columns = one.get("columns") or ([one["categories"]] if one.get("categories") else None)
-    if columns and len(columns) == math.prod(inner) and all(columns):
+    columns = one.get("columns") or [one.get("categories")]
+    if len(columns) == math.prod(inner) and all(columns):
         picks = [random.choice(np.array(c, dtype=np.float64), count) for c in columns]
         return cast(np.stack(picks, axis=1).reshape(count, *inner), one["dtype"])
     low, high = signature.bounds(one)

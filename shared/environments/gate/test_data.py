@@ -27,26 +27,10 @@ def read(folder: Path, signature: dict[str, Any]) -> tuple[dict[str, np.ndarray]
     Raises Unreadable if the user chose these data as an `example`, and a file of them can't be read.
     """
     inputs, is_example = signature["inputs"], bool(signature.get("example"))
-    pieces: list[dict[str, np.ndarray]] = []
-    ignored: list[str] = []
-    count = 0
     try:
         reader = replace(Reader.of(signature, Report(), own=not is_example), labelled=True)
-        files = _files(folder, reader)
-        for source in files:
-            if count >= MAX_ROWS:
-                break
-            try:
-                piece = _read(source, reader)
-                if pieces and any(piece[name].shape[1:] != rows.shape[1:] for name, rows in pieces[0].items()):
-                    raise Unreadable(f"{source.name} has rows of another size than earlier files")
-            except Unreadable as error:
-                if is_example and (layout.rank(source) != 2 or len(files) == 1):  # a .txt file can be anything
-                    raise
-                ignored.append(str(error)[:400])
-                continue
-            pieces.append(piece)
-            count += len(next(iter(piece.values())))
+        pieces, ignored = _read_files(_files(folder, reader), reader, is_example=is_example)
+        count = sum(map(_row_count, pieces))
         if not count:
             raise Unreadable(ignored[0] if ignored else "there are no rows")
     except Unreadable as error:
@@ -55,7 +39,37 @@ def read(folder: Path, signature: dict[str, Any]) -> tuple[dict[str, np.ndarray]
         return None, f"unreadable: {error}"
     rows = {one["name"]: np.concatenate([piece[one["name"]] for piece in pieces]) for one in inputs}
     summary = f"{count} rows of {len(pieces)} files"
-    return rows, summary + (f"; {len(ignored)} files not used, first {ignored[0]}" if ignored else "")
+    if ignored:
+        summary += f"; {len(ignored)} files not used, first {ignored[0]}"
+    return rows, summary
+
+
+def _read_files(
+    files: list[sources.Source], reader: Reader, *, is_example: bool
+) -> tuple[list[dict[str, np.ndarray]], list[str]]:
+    """The rows of each readable file until there are enough, and an error message for each unreadable file."""
+    pieces: list[dict[str, np.ndarray]] = []
+    ignored: list[str] = []
+    count = 0
+    for source in files:
+        if count >= MAX_ROWS:
+            break
+        try:
+            piece = _read(source, reader)
+            if pieces and any(piece[name].shape[1:] != rows.shape[1:] for name, rows in pieces[0].items()):
+                raise Unreadable(f"{source.name} has rows of another size than earlier files")
+        except Unreadable as error:
+            if is_example and (layout.rank(source) != 2 or len(files) == 1):  # a .txt file can be anything
+                raise
+            ignored.append(str(error)[:400])
+            continue
+        pieces.append(piece)
+        count += _row_count(piece)
+    return pieces, ignored
+
+
+def _row_count(piece: dict[str, np.ndarray]) -> int:
+    return len(next(iter(piece.values())))
 
 
 def _files(folder: Path, reader: Reader) -> list[sources.Source]:
