@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import loading
+import column_facts
+import estimator_outputs
+import estimator_parts
 import numpy as np
 import saved_file
 from builder import Block, Builder, Table
@@ -19,7 +21,7 @@ from harness import Unsupported
 class Model:
     """A loaded model."""
 
-    package: str  # one of loading.BOOSTERS
+    package: str  # one of estimator_parts.BOOSTERS
     model: Any  # a booster, or an estimator of this package or of scikit-learn
     trees: Any  # the booster or estimator itself, if the model has no other parts
     is_file: bool  # in the package's own format, or a pickled booster
@@ -43,14 +45,16 @@ def load(path: Path) -> Model:
             message = str(error).partition("Stack trace")[0]
             raise Unsupported(f"{module.NAME} can't read {path.name}: {' '.join(message.split())[:500]}") from error
         return _without_estimator(path, model, {"loaded_by": package, "untrusted_types": [], "limits": []})
-    model, how = loading.load(path)
+    model, how = saved_file.load(path)
     if type(model).__name__ == "Booster":
         return _without_estimator(path, model, how)
-    inside = [_package(one) for one in (model, *model.get_params().values()) if _package(one) in loading.BOOSTERS]
+    packages = map(_package, (model, *model.get_params().values()))
+    inside = [package for package in packages if package in estimator_parts.BOOSTERS]
     if not inside:
         raise Unsupported(f"{path.name} has no model of XGBoost, LightGBM or CatBoost")
-    first, *others = loading.steps(model)
-    alone = not others and _package(first) == inside[0] and not categories(first) and not loading.targets(first)
+    first, *others = estimator_parts.steps(model)
+    is_only_step = not others and _package(first) == inside[0]
+    alone = is_only_step and not categories(first) and not estimator_outputs.targets(first)
     return Model(inside[0], model, first if alone else None, False, how)
 
 
@@ -58,7 +62,8 @@ def _without_estimator(path: Path, model: Any, how: dict[str, Any]) -> Model:
     if categories(model):
         raise Unsupported(f"{path.name} takes pandas categories: save the estimator with joblib or skops instead")
     found = Model(_package(model), model, model, True, how)
-    how["limits"] += found.module.limits(model) if hasattr(found.module, "limits") else []
+    if hasattr(found.module, "limits"):
+        how["limits"] += found.module.limits(model)
     return found
 
 
@@ -70,13 +75,17 @@ def package_of(path: Path) -> str:
         return "catboost"
     if start[:5] == b"tree\n":
         return "lightgbm"
-    return "xgboost" if start.lstrip()[:1] == b"{" or start[:4] == b"binf" else ""
+    if start.lstrip()[:1] == b"{" or start[:4] == b"binf":
+        return "xgboost"
+    return ""
 
 
 def converted(trees: Any, classes: list[Any], dtype: str, opset: int) -> Converted:
     """The trees of a booster or estimator, with features of `dtype` if the package compares in it."""
     module = importlib.import_module(f"{_package(trees)}_model")
-    return module.convert(module.inner(trees), classes, dtype if _package(trees) == "lightgbm" else "float32", opset)
+    if _package(trees) != "lightgbm":
+        dtype = "float32"
+    return module.convert(module.inner(trees), classes, dtype, opset)
 
 
 def categories(model: Any) -> dict[int, list[Any]]:
@@ -86,12 +95,16 @@ def categories(model: Any) -> dict[int, list[Any]]:
 
 
 def facts(estimator: Any, width: int) -> list[dict[str, Any]]:
-    """What an estimator knows about its columns, as in loading.py."""
-    known, ranges = categories(estimator), converted(estimator, loading.labels(estimator), "float64", 13).ranges
-    return [
-        {"used": True, **loading.category_facts(known[at])} if at in known else {"used": True, "range": [ranges[at]]}
-        for at in range(width)
-    ]
+    """The facts about an estimator's columns, as in column_facts.py."""
+    known = categories(estimator)
+    ranges = converted(estimator, estimator_outputs.labels(estimator), "float64", 13).ranges
+    found = []
+    for at in range(width):
+        if at in known:
+            found.append({"used": True, **column_facts.category_facts(known[at])})
+        else:
+            found.append({"used": True, "range": [ranges[at]]})
+    return found
 
 
 def answers(
@@ -103,14 +116,14 @@ def answers(
         columns = [build.pick(table, [at])[0] for at in range(sum(block.width for block in table))]
         table = [_coded(build, block, known[at]) if at in known else block for at, block in enumerate(columns)]
     block = build.joined(table)
-    trees = trees or converted(estimator, loading.labels(estimator), build.dtype, build.opset)
+    trees = trees or converted(estimator, estimator_outputs.labels(estimator), build.dtype, build.opset)
     build.limits += trees.limits
     features = block.name
     is_xgboost = _package(estimator) == "xgboost"
     if is_xgboost and block.sparse:  # before the cast, which turns tiny numbers into zeros
         features = _missing(build, features, 0.0, block.kind)
     features = build.cast(features, trees.dtype)
-    if is_xgboost and not loading.is_missing(getattr(estimator, "missing", None)):
+    if is_xgboost and not column_facts.is_missing(getattr(estimator, "missing", None)):
         features = _missing(build, features, estimator.missing, trees.dtype)
     found = build.embed(trees.model, features=features)
     named = {one["method"]: name for one, name in zip(trees.outputs, found, strict=True)}
@@ -124,7 +137,7 @@ def _sums(estimator: Any, build: Builder) -> Any:
     import forest
     import lightgbm_model
 
-    found = lightgbm_model.trees(estimator.booster_, loading.labels(estimator))
+    found = lightgbm_model.trees(estimator.booster_, estimator_outputs.labels(estimator))
     found.link, found.factor = "identity", 1.0
     return forest.convert(found, build.dtype, build.opset).model
 

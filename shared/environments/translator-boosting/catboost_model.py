@@ -61,6 +61,37 @@ def _ranges(graph: onnx.ModelProto, model: catboost.CatBoost) -> list[list[float
 
 def _graph(model: catboost.CatBoost, opset: int) -> onnx.ModelProto:
     """The model with input `features` (float32, [rows, features]) and its outputs."""
+    _check_features(model)
+    loss = str(model.get_all_params().get("loss_function", "")).partition(":")[0]
+    if loss in _SEVERAL:
+        raise Unsupported(f"models with several targets (loss {loss}) are not supported: train one for each")
+    classes = _classes(model)
+    if classes and not isinstance(classes[0], str):
+        model = _with_numbered_classes(model)
+    trees = _exported_trees(model)
+    trees.input[0] = "features"
+    inputs = [helper.make_tensor_value_info("features", onnx.TensorProto.FLOAT, [None, len(model.feature_names_)])]
+    if classes:
+        trees.output[:] = ["unused", "probabilities"]
+        if loss == "MultiClassOneVsAll":
+            next(one for one in trees.attribute if one.name == "post_transform").s = b"LOGISTIC"
+        nodes, constants = _label_nodes(len(classes)), _label_constants(model, classes)
+        label_type = onnx.TensorProto.STRING if isinstance(classes[0], str) else onnx.TensorProto.INT64
+        results = [
+            helper.make_tensor_value_info("label", label_type, [None]),
+            helper.make_tensor_value_info("probabilities", onnx.TensorProto.FLOAT, [None, len(classes)]),
+        ]
+    else:
+        trees.output[0] = "sums"
+        link = "Exp" if loss in _EXPONENTS else "Identity"
+        nodes, constants = [helper.make_node(link, ["sums"], ["prediction"])], []
+        results = [helper.make_tensor_value_info("prediction", onnx.TensorProto.FLOAT, [None, 1])]
+    graph = helper.make_graph([trees, *nodes], "catboost", inputs, results, constants)
+    opsets = [helper.make_opsetid("", opset), helper.make_opsetid("ai.onnx.ml", ML)]
+    return helper.make_model(graph, opset_imports=opsets, ir_version=8)
+
+
+def _check_features(model: catboost.CatBoost) -> None:
     for kind in ("cat", "text", "embedding"):
         indices = getattr(model, f"get_{kind}_feature_indices")()
         if indices:
@@ -69,55 +100,49 @@ def _graph(model: catboost.CatBoost, opset: int) -> onnx.ModelProto:
                 f"CatBoost does not export models with {name} features to ONNX (features {indices[:10]}): "
                 "encode them as numbers before training, as in a pipeline of scikit-learn"
             )
-    loss = str(model.get_all_params().get("loss_function", "")).partition(":")[0]
-    if loss in _SEVERAL:
-        raise Unsupported(f"models with several targets (loss {loss}) are not supported: train one for each")
-    classes = _classes(model)
+
+
+def _with_numbered_classes(model: catboost.CatBoost) -> catboost.CatBoost:
+    """A copy with the classes 0, 1, …, because the export refuses booleans and floats."""
+    model = model.copy()
+    described = json.loads(model.get_metadata()["class_params"])
+    described |= {"class_names": list(range(len(described["class_names"]))), "class_label_type": "Integer"}
+    model.get_metadata()["class_params"] = json.dumps(described)
+    return model
+
+
+def _exported_trees(model: catboost.CatBoost) -> onnx.NodeProto:
+    """The node with the ensemble of trees in CatBoost's own export."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "model.onnx"
-        if classes and not isinstance(classes[0], str):  # it refuses booleans and floats
-            model = model.copy()
-            described = json.loads(model.get_metadata()["class_params"])
-            described |= {"class_names": list(range(len(described["class_names"]))), "class_label_type": "Integer"}
-            model.get_metadata()["class_params"] = json.dumps(described)
         model.save_model(str(path), format="onnx")
         exported = onnx.load(path)
     nodes = [node for node in exported.graph.node if node.op_type != "ZipMap"]
     if len(nodes) != 1:
         raise Unsupported(f"CatBoost exported {[node.op_type for node in nodes]}, not one ensemble of trees")
-    node, features = nodes[0], len(model.feature_names_)
-    inputs = [helper.make_tensor_value_info("features", onnx.TensorProto.FLOAT, [None, features])]
-    node.input[0] = "features"
-    all_nodes, constants = [node], []
-    if classes:
-        node.output[:] = ["unused", "probabilities"]
-        if loss == "MultiClassOneVsAll":
-            next(one for one in node.attribute if one.name == "post_transform").s = b"LOGISTIC"
-        known = np.array(classes) if isinstance(classes[0], str) else np.array(classes, dtype=np.int64)
-        limit = float(getattr(model, "get_probability_threshold", lambda: 0.5)()) if len(classes) == 2 else 0.0
-        constants = [
-            numpy_helper.from_array(known.astype(object) if known.dtype.kind == "U" else known, "classes"),
-            numpy_helper.from_array(np.array(1), "second"),
-            numpy_helper.from_array(np.float32(limit), "limit"),
-        ]
-        if len(classes) == 2:  # ONNX Runtime answers 0 and 1 for other integers
-            all_nodes += [
-                helper.make_node("Gather", ["probabilities", "second"], ["score"], axis=1),
-                helper.make_node("Greater", ["score", "limit"], ["above"]),
-                helper.make_node("Cast", ["above"], ["index"], to=onnx.TensorProto.INT64),
-            ]
-        else:
-            all_nodes.append(helper.make_node("ArgMax", ["probabilities"], ["index"], axis=1, keepdims=0))
-        all_nodes.append(helper.make_node("Gather", ["classes", "index"], ["label"]))
-        of = onnx.TensorProto.STRING if isinstance(classes[0], str) else onnx.TensorProto.INT64
-        results = [
-            helper.make_tensor_value_info("label", of, [None]),
-            helper.make_tensor_value_info("probabilities", onnx.TensorProto.FLOAT, [None, len(classes)]),
+    return nodes[0]
+
+
+def _label_constants(model: catboost.CatBoost, classes: list[Any]) -> list[onnx.TensorProto]:
+    known = np.array(classes, dtype=object if isinstance(classes[0], str) else np.int64)
+    limit = 0.0
+    if len(classes) == 2:
+        limit = float(getattr(model, "get_probability_threshold", lambda: 0.5)())
+    return [
+        numpy_helper.from_array(known, "classes"),
+        numpy_helper.from_array(np.array(1), "second"),
+        numpy_helper.from_array(np.float32(limit), "limit"),
+    ]
+
+
+def _label_nodes(class_count: int) -> list[onnx.NodeProto]:
+    """Nodes that compute `label` from `probabilities` and the constants of `_label_constants`."""
+    if class_count == 2:  # ONNX Runtime answers 0 and 1 for other integers
+        choice = [
+            helper.make_node("Gather", ["probabilities", "second"], ["score"], axis=1),
+            helper.make_node("Greater", ["score", "limit"], ["above"]),
+            helper.make_node("Cast", ["above"], ["index"], to=onnx.TensorProto.INT64),
         ]
     else:
-        node.output[0] = "sums"
-        all_nodes.append(helper.make_node("Exp" if loss in _EXPONENTS else "Identity", ["sums"], ["prediction"]))
-        results = [helper.make_tensor_value_info("prediction", onnx.TensorProto.FLOAT, [None, 1])]
-    graph = helper.make_graph(all_nodes, "catboost", inputs, results, constants)
-    opsets = [helper.make_opsetid("", opset), helper.make_opsetid("ai.onnx.ml", ML)]
-    return helper.make_model(graph, opset_imports=opsets, ir_version=8)
+        choice = [helper.make_node("ArgMax", ["probabilities"], ["index"], axis=1, keepdims=0)]
+    return [*choice, helper.make_node("Gather", ["classes", "index"], ["label"])]

@@ -70,20 +70,16 @@ def _category_columns(booster: lightgbm.Booster) -> tuple[list[int], bool]:
     if not last:
         return [], True
     text = booster.model_to_string(num_iteration=1)
-    listed = re.search(r"^\[categorical_feature: ([\d,]+)\]$", text, re.MULTILINE)
-    categorical = set(map(int, listed[1].split(","))) if listed else set()
-    largest = {}  # of the columns that can be codes
-    for at, info in enumerate(_fields(text)["feature_infos"].split()):  # none, [low:high], or categories and -1
-        values = [0.0] if info == "none" else [float(one) for one in info.strip("[]").split(":")]
-        if at in categorical or all(one >= 0 and one.is_integer() for one in values):
-            largest[at] = max(values)
+    categorical = _categorical_features(text)
+    largest = _largest_codes(text, categorical)
     possible = [{at for at in largest if largest[at] <= code} for code in last]
     if found := _only_choice(possible):
         return found, True
     exact = [{at for at in largest if largest[at] == code} for code in last]
-    found = _only_choice([one & categorical for one in possible]) or _only_choice([one & categorical for one in exact])
-    around = zip([-1, *found], found, [*found[1:], booster.num_feature()], exact, strict=False)
-    if not found or any(at not in best and best & set(range(left + 1, right)) for left, at, right, best in around):
+    found = _only_choice([one & categorical for one in possible])
+    if not found:
+        found = _only_choice([one & categorical for one in exact])
+    if not found or _has_better_choice(found, exact, booster.num_feature()):
         raise Unsupported(
             "LightGBM does not say which columns its pandas categories belong to, because some are ordered, unused or "
             "differ from categorical_feature: use Series.cat.as_unordered and remove_unused_categories, and leave "
@@ -92,8 +88,32 @@ def _category_columns(booster: lightgbm.Booster) -> tuple[list[int], bool]:
     return found, False
 
 
+def _categorical_features(text: str) -> set[int]:
+    listed = re.search(r"^\[categorical_feature: ([\d,]+)\]$", text, re.MULTILINE)
+    return set(map(int, listed[1].split(","))) if listed else set()
+
+
+def _largest_codes(text: str, categorical: set[int]) -> dict[int, float]:
+    """The largest training value of each column that can hold codes of categories, from the model's text."""
+    largest = {}
+    for at, info in enumerate(_fields(text)["feature_infos"].split()):  # none, [low:high], or categories and -1
+        values = [0.0] if info == "none" else [float(one) for one in info.strip("[]").split(":")]
+        if at in categorical or all(one >= 0 and one.is_integer() for one in values):
+            largest[at] = max(values)
+    return largest
+
+
+def _has_better_choice(chosen: list[int], exact: list[set[int]], width: int) -> bool:
+    """Whether a list of words was matched inexactly, although a column between its neighbours fits it exactly."""
+    before, after = [-1, *chosen[:-1]], [*chosen[1:], width]
+    for left, at, right, best in zip(before, chosen, after, exact, strict=True):
+        if at not in best and best & set(range(left + 1, right)):
+            return True
+    return False
+
+
 def _only_choice(options: list[set[int]]) -> list[int]:
-    """Rising numbers, one of each set; empty unless there is exactly one such choice."""
+    """Choose one number from each set, in ascending order. Empty unless there is exactly one way to do so."""
     first, last = [-1], [sys.maxsize]
     for early, late in zip(options, reversed(options), strict=True):
         first.append(min((at for at in early if at > first[-1]), default=sys.maxsize))

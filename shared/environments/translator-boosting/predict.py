@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import Any
 
 import boosters
+import estimator_inputs
+import estimator_outputs
 import harness
-import loading
 import numpy as np
 
 
@@ -19,11 +20,15 @@ def load(folder: Path, file: str) -> harness.Ready:
 def _answer(found: boosters.Model, signature: dict[str, Any]) -> harness.Answer:
     if found.is_file and hasattr(found.module, "answer"):
         from_file = found.module.answer(found.model, signature["native"]["classes"])
-        return lambda arrays: from_file(loading.native_batch(None, signature["inputs"], arrays))
+        return lambda arrays: from_file(estimator_inputs.native_batch(None, signature["inputs"], arrays))
 
     def answer(arrays: harness.Arrays) -> dict[str, Any]:
-        data = loading.native_batch(None if found.trees is not None else found.model, signature["inputs"], arrays)
-        answers = {one["name"]: loading.native_answer(found.model, one["method"], data) for one in signature["outputs"]}
+        model = found.model if found.trees is None else None  # trees alone take the plain array
+        data = estimator_inputs.native_batch(model, signature["inputs"], arrays)
+        answers = {
+            one["name"]: estimator_outputs.native_answer(found.model, one["method"], data)
+            for one in signature["outputs"]
+        }
         return {name: _flat(name, value) for name, value in answers.items()}
 
     return answer

@@ -6,9 +6,11 @@ from pathlib import Path
 from typing import Any
 
 import boosters
+import estimator_inputs
+import estimator_outputs
+import estimator_parts
 import estimator_to_onnx
 import harness
-import loading
 import skl2onnx
 from builder import Block, Builder
 
@@ -42,12 +44,12 @@ def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[
     estimator_to_onnx.check_opset(opset)
     native = "float64" if found.package == "lightgbm" else "float32"
     dtype = options["dtype"] or native
-    classes = list(stated.get("classes") or []) if found.is_file else loading.labels(found.trees)
+    classes = list(stated.get("classes") or []) if found.is_file else estimator_outputs.labels(found.trees)
     trees = boosters.converted(found.trees, classes, dtype, opset)
     names = [str(one.get("name") or "") for one in stated.get("inputs", [])]
     name = names[0] if len(names) == 1 and names[0] else "X"
     inputs = [{"name": name, "dtype": dtype, "shape": [None, len(trees.ranges)], "range": trees.ranges}]
-    loading.check_stated(stated.get("inputs", []), inputs)
+    estimator_inputs.check_stated(stated.get("inputs", []), inputs)
     build = Builder(dtype, opset)
     answers = boosters.answers(build, found.trees, [Block(name, len(trees.ranges), dtype)], trees)
     graph = estimator_to_onnx.finished(build, inputs, trees.outputs, answers, trees.classes)
@@ -60,7 +62,7 @@ def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[
         "inputs": inputs,
         "outputs": trees.outputs,
         "classes": trees.classes,
-        "features": loading.feature_names(found.trees),
+        "features": estimator_parts.feature_names(found.trees),
         "limits": build.limits,
         "native": {"classes": trees.classes},
     }

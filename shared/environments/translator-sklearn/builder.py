@@ -108,14 +108,13 @@ class Builder:
                 chosen[-1][1].append(column)
             else:
                 chosen.append((block, [column]))
-        return [
-            block
-            if columns == list(range(block.width))
-            else Block(
-                self.node("Gather", block.name, self.constant(np.array(columns)), axis=1), len(columns), block.kind
-            )
-            for block, columns in chosen
-        ]
+        return [self._part_of(block, columns) for block, columns in chosen]
+
+    def _part_of(self, block: Block, columns: list[int]) -> Block:
+        if columns == list(range(block.width)):
+            return block
+        gathered = self.node("Gather", block.name, self.constant(np.array(columns)), axis=1)
+        return Block(gathered, len(columns), block.kind)
 
     def joined(self, table: Table, kind: str = "") -> Block:
         """A table as one block of numbers, or of `kind`. Raises Unsupported for text among numbers."""

@@ -6,11 +6,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+import estimator_inputs
+import estimator_outputs
+import estimator_parts
 import estimators
 import harness
-import loading
 import numpy as np
 import onnx
+import saved_file
 import skl2onnx
 import sklearn
 from builder import KINDS, Block, Builder
@@ -21,7 +24,7 @@ OLDEST_OPSET = 13  # of our own parts
 
 
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
-    model, how = loading.load(folder / file)
+    model, how = saved_file.load(folder / file)
     data, signature = converted(model, options)
     about = {
         "translator": "sklearn",
@@ -39,26 +42,27 @@ def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any
     opset = options.get("opset") or NEWEST_OPSET
     check_opset(opset)
     dtype = options["dtype"] or "float64"
-    inputs, outputs = loading.inputs_of(model, options["stated"].get("inputs", []), dtype), loading.outputs_of(model)
+    inputs = estimator_inputs.inputs_of(model, options["stated"].get("inputs", []), dtype)
+    outputs = estimator_outputs.outputs_of(model)
     build = Builder(dtype, opset)
     table = [
         Block(one["name"], one["shape"][1], one["dtype"]) if one else Block("", 1, dtype)
-        for one in loading.used_inputs(model, inputs) or inputs
+        for one in estimator_inputs.used_inputs(model, inputs) or inputs
     ]
     answers = estimators.answers(build, model, table)
-    classes = loading.labels(model) if outputs[0]["role"] == "label" else []
-    graph = finished(build, inputs, outputs, answers, classes, loading.targets(model))
+    classes = estimator_outputs.labels(model) if outputs[0]["role"] == "label" else []
+    graph = finished(build, inputs, outputs, answers, classes, estimator_outputs.targets(model))
     reason = "requested" if options["dtype"] else "the native model computes in float64"
     if build.narrow:
         reason += f"; the converter supports only float32 for {', '.join(dict.fromkeys(build.narrow))}"
     signature = {
-        "model": " > ".join(type(step).__name__ for step in loading.steps(model))[:500],
+        "model": " > ".join(type(step).__name__ for step in estimator_parts.steps(model))[:500],
         "dtype": dtype,
         "dtype_reason": reason,
         "inputs": inputs,
         "outputs": outputs,
         "classes": classes,
-        "features": loading.feature_names(model),
+        "features": estimator_parts.feature_names(model),
         "limits": build.limits,
     }
     return graph.SerializeToString(deterministic=True), signature
@@ -79,7 +83,8 @@ def finished(
         shape: list[int | None]
         value, kind, shape = answers[one["method"]], build.dtype, [None, None]
         if one["role"] == "label" and targets:
-            kind, shape = "string" if isinstance(targets[0][0], str) else "int64", [None, len(targets)]
+            kind = "string" if isinstance(targets[0][0], str) else "int64"
+            shape = [None, len(targets)]
         elif one["role"] == "label":
             kind = "string" if any(isinstance(label, str) for label in classes) else "int64"
             value, shape = build.shaped(value, -1), [None]

@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+import estimator_outputs
+import estimator_parts
 import leaves
-import loading
 import multi_output
 import neighbours
 import numpy as np
@@ -23,15 +24,17 @@ Answers = dict[str, str]  # native method → its answer in the graph
 
 def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> Answers:
     """The answers of a fitted model; `raw` ones include decision_function. Raises Unsupported."""
-    *before, last = loading.steps(model)
+    *before, last = estimator_parts.steps(model)
     for step in before:
         table = transform(build, step, table)
-    if type(last).__module__.partition(".")[0] in loading.BOOSTERS:
+    if type(last).__module__.partition(".")[0] in estimator_parts.BOOSTERS:
         import boosters  # only the environment translator-boosting has it
 
         found = boosters.answers(build, last, table, raw=raw)
-        return multi_output.above(build, found["predict"], 0.5) if loading.targets(last) else found
-    if loading.targets(last):
+        if estimator_outputs.targets(last):
+            return multi_output.above(build, found["predict"], 0.5)
+        return found
+    if estimator_outputs.targets(last):
         return multi_output.answers(build, last, table, answers)
     converter = _CONVERTERS.get(type(last).__name__)
     if converter is not None:
@@ -39,7 +42,9 @@ def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> A
     if not hasattr(last, "predict"):
         return {"transform": build.joined(transform(build, last, table)).name}
     found = leaves.answers(build, last, build.joined(table), raw=raw)
-    return {"predict": build.rounded(found["predict"])} if type(last).__name__ == "GaussianProcessRegressor" else found
+    if type(last).__name__ == "GaussianProcessRegressor":
+        return {"predict": build.rounded(found["predict"])}
+    return found
 
 
 def _scores(build: Builder, model: Any, table: Table, methods: Sequence[str]) -> str:
@@ -55,7 +60,8 @@ def _scores(build: Builder, model: Any, table: Table, methods: Sequence[str]) ->
 
 def _label(build: Builder, index: str, classes: Any) -> str:
     known = np.asarray(classes)
-    return build.node("Gather", build.constant(known.astype(str if known.dtype.kind in "OUST" else np.int64)), index)
+    dtype = str if known.dtype.kind in "OUST" else np.int64
+    return build.node("Gather", build.constant(known.astype(dtype)), index)
 
 
 def _classified(build: Builder, probabilities: str, classes: Any) -> Answers:
@@ -142,7 +148,8 @@ def _calibrated(build: Builder, model: Any, table: Table) -> Answers:
         columns = []
         for column, calibrator in enumerate(one.calibrators):
             score = build.node("Gather", scores, build.constant(np.array([column])), axis=1)
-            columns.append((_sigmoid if one.method == "sigmoid" else _interpolated)(build, calibrator, score))
+            calibrate = _sigmoid if one.method == "sigmoid" else _interpolated
+            columns.append(calibrate(build, calibrator, score))
         if len(one.classes) == 2:
             columns.insert(0, build.node("Sub", build.number(1), columns[0]))
             parts.append(build.node("Concat", *columns, axis=1))
@@ -222,7 +229,8 @@ def _inverse(build: Builder, model: Any, table: Table) -> Answers:
             f"the targets are transformed by a {type(back).__name__}: use func and inverse_func, or StandardScaler"
         )
     scaled = build.node("Mul", found, build.number(1.0 if back.scale_ is None else back.scale_[0]))
-    return {"predict": build.node("Add", scaled, build.number(0.0 if back.mean_ is None else back.mean_[0]))}
+    mean = 0.0 if back.mean_ is None else back.mean_[0]
+    return {"predict": build.node("Add", scaled, build.number(mean))}
 
 
 _CONVERTERS: dict[str, Callable[[Builder, Any, Table], Answers]] = {

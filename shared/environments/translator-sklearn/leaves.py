@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 import converter_fixes
-import loading
+import estimator_outputs
 import numpy as np
 import onnx
 import onnx.inliner  # onnx does not import it
@@ -53,7 +53,7 @@ def _linear(build: Builder, native: Callable[[np.ndarray], Any], block: Block) -
 
 def answers(build: Builder, model: Any, block: Block, *, raw: bool = False) -> dict[str, str]:
     """The answers of an estimator by native method; `raw` scores are those of its decision_function."""
-    outputs = loading.outputs_of(model)
+    outputs = estimator_outputs.outputs_of(model)
     methods = [one["method"] for one in outputs]
     options: dict[str, Any] = {"zipmap": False} if hasattr(model, "classes_") else {}
     if raw and methods[-1] != "decision_function":

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 import converter_fixes
-import loading
+import estimator_outputs
 import numpy as np
 from builder import Block, Builder, Table
 from harness import Unsupported
@@ -18,43 +18,60 @@ _ACTIVATIONS = {"identity": "Identity", "logistic": "Sigmoid", "tanh": "Tanh", "
 
 
 def answers(build: Builder, model: Any, table: Table, convert: Convert) -> Answers:
-    """The answers by native method; `convert` gives those of a classifier with one target. Raises Unsupported."""
-    kind, classes = type(model).__name__, loading.targets(model)
+    """The answers by native method; `convert` converts a classifier with one target. Raises Unsupported."""
+    kind, classes = type(model).__name__, estimator_outputs.targets(model)
     if kind == "MLPClassifier":
-        values = build.joined(table).name
-        functions = [model.activation] * (len(model.coefs_) - 1) + ["logistic"]
-        for weights, bias, function in zip(model.coefs_, model.intercepts_, functions, strict=True):
-            values = build.node(_ACTIVATIONS[function], _linear(build, values, weights, bias))
-        return above(build, values, 0.5)
+        return above(build, _network(build, model, table), 0.5)
     if kind.startswith("RidgeClassifier"):
         return above(build, _linear(build, build.joined(table).name, model.coef_.T, model.intercept_), 0.0)
-    if kind in ("MultiOutputClassifier", "OneVsRestClassifier"):
-        parts = [_part(build, one, table, convert) for one in model.estimators_]
-    elif kind == "ClassifierChain" and getattr(model, "chain_method_", "predict") == "predict":
-        parts = []
-        for one in model.estimators_:
-            earlier = [Block(build.shaped(part["predict"], -1, 1), 1, "int64") for part in parts]
-            parts.append(convert(build, one, [*table, *earlier]))
-        parts = [parts[at] for at in np.argsort(model.order_)]
-    elif kind == "KNeighborsClassifier":
-        parts, one = [], copy.copy(model)
-        for target, known in enumerate(classes):
-            one.classes_, one._y, one.outputs_2d_ = known, model._y[:, target], False
-            parts.append(convert(build, one, table))
-    elif all(hasattr(one, "tree_") for one in getattr(model, "estimators_", [model])):
-        parts = _trees(build, [one.tree_ for one in getattr(model, "estimators_", [model])], classes, table)
-    else:
-        raise Unsupported(f"this {kind} with several targets is not supported: use MultiOutputClassifier")
+    parts = _by_target(build, model, table, convert)
     found = {"predict": build.node("Concat", *(build.shaped(one["predict"], -1, 1) for one in parts), axis=1)}
     if hasattr(model, "predict_proba"):
         joined = build.node("Concat", *(one["predict_proba"] for one in parts), axis=1)
-        found["predict_proba"] = build.node("MatMul", joined, build.number(loading.score_columns(classes)))
+        found["predict_proba"] = build.node("MatMul", joined, build.number(estimator_outputs.score_columns(classes)))
     return found
 
 
 def above(build: Builder, scores: str, threshold: float) -> Answers:
     """The answers of a model with one score for each label."""
     return {"predict": build.node("Greater", scores, build.number(threshold)), "predict_proba": scores}
+
+
+def _network(build: Builder, model: Any, table: Table) -> str:
+    """The probability of each label according to an MLPClassifier."""
+    values = build.joined(table).name
+    functions = [model.activation] * (len(model.coefs_) - 1) + ["logistic"]
+    for weights, bias, function in zip(model.coefs_, model.intercepts_, functions, strict=True):
+        values = build.node(_ACTIVATIONS[function], _linear(build, values, weights, bias))
+    return values
+
+
+def _by_target(build: Builder, model: Any, table: Table, convert: Convert) -> list[Answers]:
+    """The answers for each target. Raises Unsupported."""
+    kind, classes = type(model).__name__, estimator_outputs.targets(model)
+    if kind in ("MultiOutputClassifier", "OneVsRestClassifier"):
+        return [_part(build, one, table, convert) for one in model.estimators_]
+    if kind == "ClassifierChain" and getattr(model, "chain_method_", "predict") == "predict":
+        return _chain(build, model, table, convert)
+    if kind == "KNeighborsClassifier":
+        parts, one = [], copy.copy(model)
+        for target, known in enumerate(classes):
+            one.classes_, one._y, one.outputs_2d_ = known, model._y[:, target], False
+            parts.append(convert(build, one, table))
+        return parts
+    members = getattr(model, "estimators_", [model])
+    if all(hasattr(one, "tree_") for one in members):
+        return _trees(build, [one.tree_ for one in members], classes, table)
+    raise Unsupported(f"this {kind} with several targets is not supported: use MultiOutputClassifier")
+
+
+def _chain(build: Builder, model: Any, table: Table, convert: Convert) -> list[Answers]:
+    """Each classifier of a chain also receives the labels that the earlier ones predict."""
+    parts: list[Answers] = []
+    for one in model.estimators_:
+        earlier = [Block(build.shaped(part["predict"], -1, 1), 1, "int64") for part in parts]
+        parts.append(convert(build, one, [*table, *earlier]))
+    return [parts[at] for at in np.argsort(model.order_)]
 
 
 def _linear(build: Builder, values: str, weights: np.ndarray, bias: np.ndarray) -> str:

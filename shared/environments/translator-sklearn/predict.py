@@ -6,27 +6,32 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import estimator_inputs
+import estimator_outputs
+import estimator_parts
 import harness
-import loading
+import saved_file
 
 
 def load(folder: Path, file: str) -> harness.Ready:
-    model, _ = loading.load(folder / file)
+    model, _ = saved_file.load(folder / file)
 
     def answer(signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
-        data = loading.native_batch(model, signature["inputs"], arrays)
-        return {one["name"]: loading.native_answer(model, one["method"], data) for one in signature["outputs"]}
+        data = estimator_inputs.native_batch(model, signature["inputs"], arrays)
+        return {
+            one["name"]: estimator_outputs.native_answer(model, one["method"], data) for one in signature["outputs"]
+        }
 
     return lambda signature: partial(answer, signature)
 
 
 def stages(folder: Path, file: str) -> harness.Ready:
     """The output of each step of a pipeline, including the scores of the last one."""
-    model, _ = loading.load(folder / file)
-    *before, last = loading.steps(model)
+    model, _ = saved_file.load(folder / file)
+    *before, last = estimator_parts.steps(model)
 
     def answer(signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
-        data = loading.native_batch(model, signature["inputs"], arrays)
+        data = estimator_inputs.native_batch(model, signature["inputs"], arrays)
         found = {}
         for position, step in enumerate(before, 1):
             data = found[f"{position} {type(step).__name__}"] = step.transform(data)

@@ -1,4 +1,4 @@
-"""Opens a skops, joblib or pickle file. That runs its code: use a sandbox."""
+"""Loads an estimator from a skops, joblib or pickle file. Loading runs the file's code, so use a sandbox."""
 
 from __future__ import annotations
 
@@ -14,6 +14,14 @@ from polyshare.pickles import versions
 
 
 def load(path: Path) -> tuple[Any, dict[str, Any]]:
+    """The estimator in a skops, joblib or pickle file, and how it was loaded. Raises Unsupported."""
+    model, how = _read(path)
+    if not (hasattr(model, "get_params") and hasattr(model, "fit")) and type(model).__name__ != "Booster":
+        raise Unsupported(f"{path.name} holds a {type(model).__name__}, not a scikit-learn estimator or pipeline")
+    return model, how
+
+
+def _read(path: Path) -> tuple[Any, dict[str, Any]]:
     """The object in a file, and how it was loaded. Raises Unsupported."""
     warnings.filterwarnings("ignore")
     limits = check_versions(path)
@@ -57,4 +65,6 @@ def check_versions(path: Path) -> list[str]:
         caveats[:] = [caveat]
     if other := versions.differing(saved, here):
         return [f"The model was saved with {name} {saved[name]}, but compared with {here[name]}." for name in other]
-    return [f"The model ran with {' and '.join(map(' '.join, sorted(here.items())))}."] if len(here) > 1 else []
+    if len(here) > 1:
+        return [f"The model ran with {' and '.join(map(' '.join, sorted(here.items())))}."]
+    return []

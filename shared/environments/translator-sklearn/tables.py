@@ -10,8 +10,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
+import column_facts
+import estimator_parts
 import leaves
-import loading
 import numpy as np
 import texts
 from builder import Block, Builder, Table
@@ -26,7 +27,7 @@ def transform(build: Builder, step: Any, table: Table) -> Table:
     if step is None or isinstance(step, str):  # "passthrough"
         return table
     if hasattr(step, "steps"):
-        for inner in loading.steps(step):
+        for inner in estimator_parts.steps(step):
             table = transform(build, inner, table)
         return table
     found = _transformed(build, step, table)
@@ -36,11 +37,11 @@ def transform(build: Builder, step: Any, table: Table) -> Table:
 
 def _transformed(build: Builder, step: Any, table: Table) -> Table:
     if hasattr(step, "transformers_"):
-        names = loading.column_names(step)
+        names = estimator_parts.column_names(step)
         parts = [
-            (name, transform(build, inner, build.pick(table, loading.indices(spec, names))))
+            (name, transform(build, inner, build.pick(table, estimator_parts.indices(spec, names))))
             for name, inner, spec in step.transformers_
-            if not (isinstance(inner, str) and inner == "drop") and len(loading.indices(spec, names))
+            if not (isinstance(inner, str) and inner == "drop") and len(estimator_parts.indices(spec, names))
         ]
         return _weighted(build, parts, step.transformer_weights)
     if hasattr(step, "transformer_list"):
@@ -49,7 +50,9 @@ def _transformed(build: Builder, step: Any, table: Table) -> Table:
     if hasattr(step, "build_analyzer"):
         return [texts.vectorised(build, step, build.joined(table, "string"))]
     converter = _CONVERTERS.get(type(step).__name__)
-    return converter(build, step, table) if converter else [leaves.transformed(build, step, build.joined(table))]
+    if converter:
+        return converter(build, step, table)
+    return [leaves.transformed(build, step, build.joined(table))]
 
 
 def _is_sparse(step: Any, build: Builder, table: Table) -> bool:
@@ -80,12 +83,12 @@ def _imputed(build: Builder, step: Any, table: Table) -> Table:
     for block in table:
         fill = step.statistics_[at : at + block.width]
         at += block.width
-        if block.kind in ("int64", "bool") and loading.is_missing(step.missing_values):
+        if block.kind in ("int64", "bool") and column_facts.is_missing(step.missing_values):
             found.append(block)
             continue
         block = block if block.kind == "string" else build.joined([block])
         missing = _missing(build, block, step.missing_values)
-        empty = np.array([loading.is_missing(one) for one in fill.tolist()])
+        empty = np.array([column_facts.is_missing(one) for one in fill.tolist()])
         values = np.where(empty, MISSING, fill).astype(str) if block.kind == "string" else fill.astype(float)
         number = build.constant if block.kind == "string" else build.number
         filled = replace(block, name=build.node("Where", missing, number(values), block.name))
@@ -99,12 +102,12 @@ def _imputed(build: Builder, step: Any, table: Table) -> Table:
 def _missing(build: Builder, block: Block, value: Any) -> str:
     """Whether each value of a block is missing."""
     if block.kind == "string":
-        key = MISSING if loading.is_missing(value) else str(value)
+        key = MISSING if column_facts.is_missing(value) else str(value)
         found = build.node(
             "LabelEncoder", block.name, domain="ai.onnx.ml", keys_strings=[key], values_int64s=[1], default_int64=0
         )
         return build.cast(found, "bool")
-    if loading.is_missing(value):
+    if column_facts.is_missing(value):
         return build.node("IsNaN", block.name)
     return build.node("Equal", block.name, build.number(value))
 
@@ -144,7 +147,7 @@ def _index(build: Builder, block: Block, known: np.ndarray) -> str:
     """The position of each row's value among the known ones, from 1; 0 for an unknown value."""
     column = build.shaped(block.name, -1)
     if block.kind == "string":
-        keys = [MISSING if loading.is_missing(one) else str(one) for one in known]
+        keys = [MISSING if column_facts.is_missing(one) else str(one) for one in known]
         numbered = {key: position for position, key in enumerate(keys, 1)}
         return build.node(
             "LabelEncoder", column, domain="ai.onnx.ml", keys_strings=list(numbered),

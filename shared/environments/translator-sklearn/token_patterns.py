@@ -47,22 +47,7 @@ def tokens(pattern: str) -> Tokens:
     inner = nodes[1:-1]
     if nodes[0] != boundary or nodes[-1] != boundary or boundary in inner:
         raise _unsupported(pattern, r"has \b elsewhere than at its start and end")
-    word = _mask_of(r"\w")
-    used = [_mask(one) for one in _characters(inner)]
-    last, repeated = inner[-1]
-    if all((one == word).all() for one in used) and last is codes.MAX_REPEAT and repeated[1] is codes.MAXREPEAT:
-        return Tokens(_sequence(pattern, inner))  # takes whole words anyway
-    if (
-        len(inner) == 1
-        and last is codes.MAX_REPEAT
-        and repeated[:2] == (1, codes.MAXREPEAT)
-        and (used[0] >= word).all()
-    ):
-        return Tokens(f"{_ranges(word)}(?:{_ranges(used[0])}*{_ranges(word)})?")
-    others = np.flatnonzero(np.logical_or.reduce(used) & ~word)
-    if len(others) <= _FEW:  # such as ÷ in à-ÿ
-        return Tokens(f"{_ranges(word)}+", _sequence(pattern, inner), "".join(map(chr, others)))
-    raise _unsupported(pattern, r"has \b next to other characters than those of words")
+    return _between_boundaries(pattern, inner)
 
 
 def ranges(pattern: str) -> str:
@@ -73,6 +58,23 @@ def ranges(pattern: str) -> str:
 def members(pattern: str) -> list[str]:
     """The characters of a class."""
     return [chr(code) for code in np.flatnonzero(_mask_of(pattern))]
+
+
+def _between_boundaries(pattern: str, inner: list[Any]) -> Tokens:
+    """The RE2 form of a pattern that has these nodes between two word boundaries. Raises Unsupported."""
+    word = _mask_of(r"\w")
+    used = [_mask(one) for one in _characters(inner)]
+    last, repeated = inner[-1]
+    ends_unbounded = last is codes.MAX_REPEAT and repeated[1] is codes.MAXREPEAT
+    if ends_unbounded and all((one == word).all() for one in used):
+        return Tokens(_sequence(pattern, inner))  # takes whole words anyway
+    is_one_or_more = len(inner) == 1 and last is codes.MAX_REPEAT and repeated[:2] == (1, codes.MAXREPEAT)
+    if is_one_or_more and (used[0] >= word).all():
+        return Tokens(f"{_ranges(word)}(?:{_ranges(used[0])}*{_ranges(word)})?")
+    others = np.flatnonzero(np.logical_or.reduce(used) & ~word)
+    if len(others) <= _FEW:  # such as ÷ in à-ÿ
+        return Tokens(f"{_ranges(word)}+", _sequence(pattern, inner), "".join(map(chr, others)))
+    raise _unsupported(pattern, r"has \b next to other characters than those of words")
 
 
 def _sequence(pattern: str, nodes: Any) -> str:
@@ -126,7 +128,9 @@ def _mask(node: Any) -> np.ndarray:
         else:
             name = str(one)
             mask = _mask_of(_CLASSES[name.replace("_NOT_", "_")])
-            found |= ~mask if "_NOT_" in name else mask
+            if "_NOT_" in name:
+                mask = ~mask
+            found |= mask
     return ~found if negated else found
 
 

@@ -1,0 +1,207 @@
+"""Collects the facts that a fitted scikit-learn model has about its input columns.
+
+The facts of a column are `used`, and optionally `dtype`, `missing` and hints for generating values: `range`, `between`,
+`categories` or `text`. An unused column has no facts.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+from estimator_parts import column_names, indices, inner_estimators, keeps_columns, pandas_categories, parts_of, steps
+
+Facts = dict[str, Any]
+Bounds = tuple[Any, Any]  # the lowest and the highest value of each column
+
+_MOST_HINTS = 500  # words or categories of a column
+_ABOVE_ZERO = ("log", "log1p", "log2", "log10", "sqrt")  # functions without an answer to negative numbers
+_DEVIATIONS = 3  # the range of a scaled column on each side of its middle
+
+
+def columns_of(model: Any, width: int | None = None) -> list[Facts]:
+    """The facts about each input column that the fitted steps know; an unused column has none."""
+    from sklearn.utils.validation import check_is_fitted
+
+    first = steps(model)[0]
+    if width is None:
+        check_is_fitted(first)
+        width = _width(model)
+    found: list[Facts] = [{"used": True} for _ in range(width)]
+    for step in steps(model):
+        for mine, theirs in zip(found, _of_step(step, width), strict=True):
+            mine.update({key: value for key, value in theirs.items() if key not in mine})
+            if not theirs:
+                mine.clear()
+        if not keeps_columns(step):
+            break
+    return found
+
+
+def category_facts(values: Any) -> Facts:
+    """The dtype of a column with these categories, and some of them."""
+    known = [one for one in values if not is_missing(one)]
+    kinds = {np.asarray(one).dtype.kind for one in known}
+    if kinds == {"b"}:
+        return {"dtype": "bool"}
+    facts: Facts
+    if kinds <= {"i", "u", "f", "b"}:
+        facts = {"categories": _some([plain(one) for one in known])}
+        if len(known) == len(values) and kinds <= {"i", "u"}:
+            facts["dtype"] = "int64"
+        return facts
+    texts = [str(one) for one in known]
+    facts = {"dtype": "string", "categories": _some(texts)}
+    if "" not in texts:  # then the empty text can stand for a missing value
+        facts["missing"] = True
+    return facts
+
+
+def is_missing(value: Any) -> bool:
+    return value is None or (isinstance(value, float) and np.isnan(value)) or type(value).__name__ == "NAType"
+
+
+def plain(value: Any) -> Any:
+    """A category or class as a plain Python value."""
+    if isinstance(value, np.generic):
+        return value.item()
+    return value if isinstance(value, int | float) else str(value)
+
+
+def _width(model: Any) -> int:
+    for one in (model, *parts_of(model)):
+        width = getattr(one, "n_features_in_", None)
+        if width is not None:
+            return int(width)
+    return 1  # text, or the single column of IsotonicRegression
+
+
+def _of_step(step: Any, width: int) -> list[Facts]:
+    if hasattr(step, "transformers_"):
+        return _of_column_transformer(step, width)
+    found = _of_inner_estimators(step, width)
+    if pandas_categories(step):
+        import boosters  # only the environment translator-boosting has it
+
+        return boosters.facts(step, width)
+    if hasattr(step, "build_analyzer"):
+        return [{"used": True, "dtype": "string", "text": _some(sorted(getattr(step, "vocabulary_", {})))}] * width
+    if hasattr(step, "categories_"):
+        return [{"used": True, **category_facts(one)} for one in step.categories_]
+    if type(step).__name__ == "SimpleImputer" and step.statistics_.dtype.kind == "O":
+        return [_of_fill_value(one) for one in step.statistics_]
+    if _needs_positive_numbers(step):
+        return [{"used": True, "range": [[0.01, 100.0]], "between": [0.01, 1e30]}] * width
+    if not inner_estimators(step):
+        for mine, low_high in zip(found, _ranges(step), strict=False):
+            mine["range"] = [low_high]
+    return found
+
+
+def _of_column_transformer(step: Any, width: int) -> list[Facts]:
+    found: list[Facts] = [{} for _ in range(width)]
+    names = column_names(step)
+    for _, inner, spec in step.transformers_:
+        chosen = indices(spec, names)
+        if not isinstance(inner, str):
+            facts = columns_of(inner, len(chosen))
+        elif inner == "drop":
+            continue
+        else:  # "passthrough"
+            facts = [{"used": True}] * len(chosen)
+        for at, one in zip(chosen, facts, strict=True):
+            found[at].update(one)
+    return found
+
+
+def _of_inner_estimators(step: Any, width: int) -> list[Facts]:
+    """The merged facts of the estimators in a feature union, an ensemble or a wrapper."""
+    parts = [inner for _, inner in getattr(step, "transformer_list", []) if not isinstance(inner, str)]
+    found: list[Facts] = [{"used": True} for _ in range(width)]
+    for inner in [*parts, *inner_estimators(step)]:
+        for mine, theirs in zip(found, columns_of(inner, width), strict=True):
+            mine.update(theirs)
+    return found
+
+
+def _of_fill_value(value: Any) -> Facts:
+    """The facts that an imputer's value shows. A number shows no type, since a column of floats can get an integer."""
+    facts = category_facts([value])
+    if facts.get("dtype") != "string":
+        return {"used": True}
+    return {"used": True, **{key: facts[key] for key in ("dtype", "missing") if key in facts}}
+
+
+def _needs_positive_numbers(step: Any) -> bool:
+    function = getattr(getattr(step, "func", None), "__name__", "")
+    return function in _ABOVE_ZERO or getattr(step, "method", "") == "box-cox"
+
+
+def _some(values: list[Any]) -> list[Any]:
+    """At most _MOST_HINTS of the values, drawn evenly."""
+    chosen = np.linspace(0, len(values) - 1, min(len(values), _MOST_HINTS)).astype(int)
+    return [values[at] for at in chosen]
+
+
+def _ranges(step: Any) -> list[list[float]]:
+    """The range of each column in the training data, for meaningful generated inputs. Empty if the step lacks it."""
+    bounds = _bounds_of_transformer(step) or _bounds_of_predictor(step)
+    if bounds is None:
+        return []
+    low, high = bounds
+    if low is None or high is None or np.ndim(low) != 1 or not np.all(np.isfinite([low, high])):
+        return []
+    return [[float(a), float(b)] for a, b in zip(low, high, strict=True)]
+
+
+def _bounds_of_transformer(step: Any) -> Bounds | None:
+    if hasattr(step, "data_min_"):
+        return step.data_min_, step.data_max_
+    for name in ("mean_", "center_"):
+        middle = getattr(step, name, None)
+        if middle is not None and getattr(step, "scale_", None) is not None:
+            return middle - _DEVIATIONS * step.scale_, middle + _DEVIATIONS * step.scale_
+    if hasattr(step, "bin_edges_"):
+        return np.array([edges[0] for edges in step.bin_edges_]), np.array([edges[-1] for edges in step.bin_edges_])
+    if hasattr(step, "quantiles_"):
+        return step.quantiles_[0], step.quantiles_[-1]
+    return None
+
+
+def _bounds_of_predictor(step: Any) -> Bounds | None:
+    if hasattr(step, "cluster_centers_"):
+        return _bounds_of_rows(step.cluster_centers_)
+    if hasattr(step, "estimators_") or hasattr(step, "tree_"):
+        return _bounds_of_trees(step)
+    for name in ("_fit_X", "X_train_"):
+        if isinstance(getattr(step, name, None), np.ndarray):
+            return _bounds_of_rows(getattr(step, name))
+    if hasattr(step, "X_thresholds_"):
+        return step.X_thresholds_[:1], step.X_thresholds_[-1:]
+    if isinstance(getattr(step, "support_vectors_", None), np.ndarray):
+        return _bounds_of_rows(step.support_vectors_)
+    if hasattr(step, "_bin_mapper"):
+        edges = [t if len(t) else np.zeros(1) for t in step._bin_mapper.bin_thresholds_]
+        return np.array([e[0] - 1 for e in edges]), np.array([e[-1] + 1 for e in edges])
+    return None
+
+
+def _bounds_of_rows(rows: np.ndarray) -> Bounds:
+    return rows.min(axis=0), rows.max(axis=0)
+
+
+def _bounds_of_trees(step: Any) -> Bounds | None:
+    """Bounds that enclose zero and all thresholds, with a margin of 1."""
+    width = int(step.n_features_in_)
+    low, high = np.zeros(width), np.zeros(width)
+    parts = getattr(step, "estimators_", [step])
+    parts = parts.ravel() if isinstance(parts, np.ndarray) else parts
+    if not any(hasattr(one, "tree_") for one in parts):
+        return None
+    for one, columns in zip(parts, getattr(step, "estimators_features_", [np.arange(width)] * len(parts)), strict=True):
+        tree = getattr(one, "tree_", None)
+        if tree is not None:
+            inner = (tree.feature >= 0) & np.isfinite(tree.threshold)
+            np.minimum.at(low, columns[tree.feature[inner]], tree.threshold[inner])
+            np.maximum.at(high, columns[tree.feature[inner]], tree.threshold[inner])
+    return low - 1, high + 1

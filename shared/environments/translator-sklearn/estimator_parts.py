@@ -1,0 +1,96 @@
+"""Finds the parts of a fitted scikit-learn model, and the columns that each part receives."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+import numpy as np
+
+BOOSTERS = ("xgboost", "lightgbm", "catboost")
+
+
+def steps(model: Any) -> list[Any]:
+    """The estimators of a pipeline in order, including nested ones. A search counts as its best estimator."""
+    if hasattr(model, "best_estimator_"):
+        return steps(model.best_estimator_)
+    if hasattr(model, "steps"):
+        return [inner for _, step in model.steps if step not in (None, "passthrough") for inner in steps(step)]
+    return [model]
+
+
+def parts_of(model: Any) -> Iterable[Any]:
+    """All estimators in a model that receive the columns of the model's own input."""
+    for step in steps(model):
+        yield step
+        for inner in inner_estimators(step):
+            yield from parts_of(inner)
+        if not keeps_columns(step):
+            break
+
+
+def inner_estimators(step: Any) -> list[Any]:
+    """The fitted estimators that get the same columns as this one."""
+    found = [one.estimator for one in getattr(step, "calibrated_classifiers_", [])]
+    for name in ("regressor_", "estimator_"):
+        if hasattr(step, name) and not hasattr(step, "estimators_"):  # beside those, it is not fitted
+            found.append(getattr(step, name))
+    if type(step).__name__.startswith(("Voting", "Stacking", "MultiOutput")):
+        found += list(step.estimators_)
+    return [one for one in found if not isinstance(one, str)]
+
+
+def keeps_columns(step: Any) -> bool:
+    kind = type(step).__name__
+    return (kind == "SimpleImputer" and not step.add_indicator) or (kind == "FunctionTransformer" and step.func is None)
+
+
+def trained_names(model: Any) -> list[str] | None:
+    """The names of the columns that the model was trained with, if it knows them."""
+    for one in parts_of(model):
+        if type(one).__module__.partition(".")[0] not in BOOSTERS or pandas_categories(one):
+            names = getattr(one, "feature_names_in_", getattr(one, "feature_name_", None))  # or an older LightGBM's
+            if names is not None:
+                return [str(name) for name in names]
+    return None
+
+
+def feature_names(model: Any) -> list[str]:
+    """The names of the columns that a model or a booster was fitted on; none if they are only numbers."""
+    own = (getattr(model, name, None) for name in ("feature_names_in_", "feature_names", "feature_names_"))
+    names: Any = next((one for one in own if one is not None), [])
+    if hasattr(model, "feature_name"):  # LightGBM's booster
+        names = model.feature_name()
+    if all(str(name).removeprefix("Column_").isdecimal() for name in names):
+        return []
+    return list(map(str, names))
+
+
+def column_names(transformer: Any) -> list[str]:
+    names = getattr(transformer, "feature_names_in_", None)
+    if names is None:
+        names = range(int(transformer.n_features_in_))
+    return [str(one) for one in names]
+
+
+def indices(spec: Any, names: list[str]) -> list[int]:
+    """The positions of the columns that a column transformer selects."""
+    if isinstance(spec, str):
+        return [names.index(spec)]
+    if isinstance(spec, int | np.integer):
+        return [int(spec)]
+    if isinstance(spec, slice):
+        return list(range(len(names)))[spec]
+    values = list(np.asarray(spec).tolist())
+    if values and all(isinstance(v, bool) for v in values):
+        return [i for i, chosen in enumerate(values) if chosen]
+    return [names.index(v) if isinstance(v, str) else int(v) for v in values]
+
+
+def pandas_categories(step: Any) -> dict[int, list[Any]]:
+    """The pandas categories that boosted trees were trained with, by column."""
+    if type(step).__module__.partition(".")[0] not in BOOSTERS:
+        return {}
+    import boosters  # only the environment translator-boosting has it
+
+    return boosters.categories(step)
