@@ -91,7 +91,7 @@ def _shapes(inputs: list[dict[str, Any]]) -> list[jax.ShapeDtypeStruct]:
     for number, one in enumerate(inputs):
         for axis, size in enumerate(one["shape"]):
             if not isinstance(size, int):
-                wanted.append("batch" if axis == 0 else f"n_{size}" if size else f"n_{number}_{axis}")
+                wanted.append(_symbol_name(number, axis, size))
     names = list(dict.fromkeys(wanted))
     symbols = dict(zip(names, export.symbolic_shape(", ".join(names)), strict=True)) if names else {}
     waiting = iter(wanted)
@@ -101,6 +101,13 @@ def _shapes(inputs: list[dict[str, Any]]) -> list[jax.ShapeDtypeStruct]:
         )
         for one in inputs
     ]
+
+
+def _symbol_name(number: int, axis: int, name: str | None) -> str:
+    """The symbol for a free axis of the input with this number. `name` is that of the axis, if it has one."""
+    if axis == 0:
+        return "batch"
+    return f"n_{name}" if name else f"n_{number}_{axis}"
 
 
 def _narrow_biases(model: onnx.ModelProto) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from onnx import GraphProto, ModelProto, NodeProto, helper
 from onnx.reference import ReferenceEvaluator
+from onnx_graph import subgraphs
 
 
 def without_known_branches(model: ModelProto) -> None:
@@ -68,7 +69,7 @@ def _rename(node: NodeProto, names: dict[str, str]) -> None:
     node.input[:] = [names.get(name, name) for name in node.input]
     node.output[:] = [names.get(name, name) for name in node.output]
     for attribute in node.attribute:
-        for graph in [attribute.g] if attribute.HasField("g") else attribute.graphs:
+        for graph in subgraphs(attribute):
             for one in graph.node:
                 _rename(one, names)
             for value in graph.output:

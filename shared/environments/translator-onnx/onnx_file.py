@@ -49,19 +49,11 @@ def fix_inputs(model: ModelProto, stated: list[dict[str, Any]]) -> dict[str, Any
     """
     described = {str(one.get("name")): one for one in stated}
     constants = {tensor.name for tensor in model.graph.initializer}
-    for value in (*model.graph.input, *model.graph.output, *model.graph.value_info):
-        for dim in value.type.tensor_type.shape.dim:
-            if dim.dim_value < 0 or dim.dim_param == "?":  # written by PaddlePaddle for a free size
-                dim.Clear()
-            elif dim.dim_param.isdecimal():  # written by transformers for a fixed size
-                dim.dim_value = int(dim.dim_param)
+    _normalise_sizes(model)
     found: dict[str, Any] = {}
     for value in [one for one in model.graph.input if one.name not in constants]:
         about, dims = described.get(value.name, {}), value.type.tensor_type.shape.dim
-        sizes = about.get("shape") or []
-        for dim, size in zip(dims, sizes if len(sizes) == len(dims) else [], strict=False):
-            if isinstance(size, int) and not dim.dim_value:
-                dim.dim_value = size
+        _fix_sizes(dims, about.get("shape") or [])
         if "value" in about:
             tensor = _constant(value, about["value"])
             model.graph.initializer.append(tensor)
@@ -73,6 +65,25 @@ def fix_inputs(model: ModelProto, stated: list[dict[str, Any]]) -> dict[str, Any
                 f'"inputs": [{{"name": "{value.name}", "value": 1}}]. The ONNX file will contain it'
             )
     return found
+
+
+def _normalise_sizes(model: ModelProto) -> None:
+    """Rewrite the unusual notations of some exporters for free and fixed sizes."""
+    for value in (*model.graph.input, *model.graph.output, *model.graph.value_info):
+        for dim in value.type.tensor_type.shape.dim:
+            if dim.dim_value < 0 or dim.dim_param == "?":  # written by PaddlePaddle for a free size
+                dim.Clear()
+            elif dim.dim_param.isdecimal():  # written by transformers for a fixed size
+                dim.dim_value = int(dim.dim_param)
+
+
+def _fix_sizes(dims: Any, stated: list[Any]) -> None:
+    """Set free dimensions to their stated sizes. A stated shape of another rank is ignored."""
+    if len(stated) != len(dims):
+        return
+    for dim, size in zip(dims, stated, strict=True):
+        if isinstance(size, int) and not dim.dim_value:
+            dim.dim_value = size
 
 
 def _constant(value: onnx.ValueInfoProto, stated: Any) -> TensorProto:
@@ -115,7 +126,9 @@ def inputs_of(model: ModelProto, stated: list[dict[str, Any]]) -> list[dict[str,
 
 def _size(dim: onnx.TensorShapeProto.Dimension) -> int | str | None:
     """A dimension's size, else its name, else None. Equal names mean equal sizes."""
-    return dim.dim_value if dim.HasField("dim_value") else dim.dim_param or None
+    if dim.HasField("dim_value"):
+        return dim.dim_value
+    return dim.dim_param or None
 
 
 def _batch(size: int | str | None) -> int | None:
@@ -129,8 +142,9 @@ def outputs_of(model: ModelProto) -> list[dict[str, str]]:
         if not value.type.HasField("tensor_type"):
             raise Unsupported(f"the output {value.name!r} is not a tensor: change the model to return tensors")
     is_label = [value.type.tensor_type.elem_type in (TensorProto.INT64, TensorProto.STRING) for value in values]
-    classifies = len(values) == 2 and is_label == [True, False]
-    roles = ["label", "scores"] if classifies else ["label" if one else "values" for one in is_label]
+    roles = ["label" if one else "values" for one in is_label]
+    if roles == ["label", "values"]:  # a classifier
+        roles = ["label", "scores"]
     return [{"name": value.name, "role": role, "method": "run"} for value, role in zip(values, roles, strict=True)]
 
 

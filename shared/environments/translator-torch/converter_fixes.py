@@ -15,7 +15,7 @@ _ATTENTION = "scaled_dot_product_attention"
 
 
 def packed_sequences(module: torch.nn.Module) -> None:
-    """Let recurrent layers be traced that get packed sequences and whose last state alone is used.
+    """Make recurrent layers traceable if they receive packed sequences and only their last state is used.
 
     torch.onnx fails if such a layer makes its own first state, because that reads the sizes of the packed batches.
     """
@@ -32,17 +32,19 @@ def _with_state(layer: torch.nn.RNNBase, given: tuple[Any, ...]) -> tuple[Any, .
     output, memory = (
         packed.data.new_zeros(count, rows, size) for size in (layer.proj_size or layer.hidden_size, layer.hidden_size)
     )
-    return packed, (output, memory) if isinstance(layer, torch.nn.LSTM) else output
+    state = (output, memory) if isinstance(layer, torch.nn.LSTM) else output
+    return packed, state
 
 
 def masked_attention(model: ModelProto) -> None:
-    """Let attention over nothing, such as a text that is only padding, give zeros as in PyTorch, not NaN."""
+    """Make fully masked attention, as for a text that is only padding, return zeros like PyTorch instead of NaN."""
     for inner in graphs(model.graph):
         attention = (one for one in inner.node if any(_ATTENTION in about.value for about in one.metadata_props))
         makers = {node.output[0]: node for node in attention}
         nodes: list[onnx.NodeProto] = []
         for node in inner.node:
-            add = makers.get(node.input[0]) if node.op_type == "Softmax" and node.output[0] in makers else None
+            is_attention_softmax = node.op_type == "Softmax" and node.output[0] in makers
+            add = makers.get(node.input[0]) if is_attention_softmax else None
             if add is None or add.op_type != "Add":
                 nodes.append(node)
                 continue
@@ -79,21 +81,27 @@ def rounding(model: ModelProto) -> None:
     to it too (WeightBiasQuantization), unlike the model. Pairs with a scale per channel stay.
     """
     for inner in graphs(model.graph):
-        constants = {one.name: one for one in inner.initializer}
-        constants |= {node.output[0]: node.attribute[0].t for node in inner.node if node.op_type == "Constant"}
-        quantised = {node.output[0]: node for node in inner.node if node.op_type == "QuantizeLinear"}
-        nodes: list[onnx.NodeProto] = []
-        for node in inner.node:
-            quantise = quantised.get(node.input[0]) if node.op_type == "DequantizeLinear" else None
-            if quantise is not None and quantise.input[1:] == node.input[1:]:
-                zero = constants.get(node.input[2])
-                if zero is not None and not zero.dims:
-                    nodes += _rounded(quantise.input[0], node, numpy_helper.to_array(zero))
-                    continue
-            nodes.append(node)
+        nodes = _with_rounded_pairs(inner)
         used = {name for node in nodes for name in node.input} | {one.name for one in inner.output}
         del inner.node[:]
         inner.node.extend(node for node in nodes if node.op_type != "QuantizeLinear" or node.output[0] in used)
+
+
+def _with_rounded_pairs(graph: onnx.GraphProto) -> list[onnx.NodeProto]:
+    """The graph's nodes, with a rounding in place of each DequantizeLinear that undoes a QuantizeLinear."""
+    constants = {one.name: one for one in graph.initializer}
+    constants |= {node.output[0]: node.attribute[0].t for node in graph.node if node.op_type == "Constant"}
+    quantised = {node.output[0]: node for node in graph.node if node.op_type == "QuantizeLinear"}
+    nodes: list[onnx.NodeProto] = []
+    for node in graph.node:
+        quantise = quantised.get(node.input[0]) if node.op_type == "DequantizeLinear" else None
+        if quantise is not None and quantise.input[1:] == node.input[1:]:
+            zero = constants.get(node.input[2])
+            if zero is not None and not zero.dims:
+                nodes += _rounded(quantise.input[0], node, numpy_helper.to_array(zero))
+                continue
+        nodes.append(node)
+    return nodes
 
 
 def _rounded(source: str, dequantise: onnx.NodeProto, zero: np.ndarray) -> list[onnx.NodeProto]:

@@ -7,12 +7,11 @@ source, and Keras files.
 from __future__ import annotations
 
 import functools
-import importlib.util
 import math
 import os
 import random
-import sys
 import warnings
+import zipfile
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -22,6 +21,7 @@ os.environ["KERAS_BACKEND"] = "torch"
 
 import graph
 import harness
+import module_from_source
 import numpy as np
 import purity
 import torch
@@ -112,7 +112,9 @@ def examples(inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
     for number, one in enumerate(inputs):
         sizes = []
         for axis, size in enumerate(one["shape"]):
-            known = EXAMPLE_ROWS if axis == 0 else free.setdefault(size or (number, axis), 16 + 8 * len(free))
+            known = EXAMPLE_ROWS
+            if axis > 0:
+                known = free.setdefault(size or (number, axis), 16 + 8 * len(free))
             sizes.append(size if isinstance(size, int) else known)
         dtype = _dtype(one["dtype"])
         numbers = torch.linspace(0.1, 1, math.prod(sizes)) if dtype.is_floating_point else torch.ones(math.prod(sizes))
@@ -131,8 +133,7 @@ def _exported(path: Path) -> Loaded:
             raise harness.Unsupported(
                 f"the exported program's input {name!r} is not a tensor: export the program with tensors only"
             )
-        shape = [size if isinstance(size, int) else None if axis == 0 else str(size)
-                 for axis, size in enumerate(value.shape)]  # fmt: skip
+        shape = [_exported_size(axis, size) for axis, size in enumerate(value.shape)]
         inputs.append({"name": name, "dtype": str(value.dtype).removeprefix("torch."), "shape": shape})
     found = {}
     for symbol, limits in program.range_constraints.items():
@@ -151,6 +152,13 @@ def _exported(path: Path) -> Loaded:
     return Loaded(
         "ExportedProgram", "torch.export.load", untrusted, inputs, outputs, call, program, ("export",), found, limits
     )
+
+
+def _exported_size(axis: int, size: Any) -> int | str | None:
+    """A fixed size, None for a free number of rows, or the name of another free size."""
+    if isinstance(size, int):
+        return size
+    return None if axis == 0 else str(size)
 
 
 def sizes(limits: Any) -> list[int]:
@@ -196,7 +204,7 @@ def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
             '"source": "model.py", "class": "Net" and, if its constructor has any, "arguments": {"hidden": 32}; and '
             + STATED
         )
-    make = functools.partial(_made, folder, source, kind, stated.get("arguments") or {}, state)
+    make = functools.partial(module_from_source.build, folder, source, kind, stated.get("arguments") or {}, state)
     with purity.Watch(folder) as watch:
         module = make()
         before = purity.state(folder, module)
@@ -212,28 +220,6 @@ def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
     return loaded
 
 
-def _made(
-    folder: Path, source: str, kind: str, arguments: dict[str, Any], state: dict[str, torch.Tensor]
-) -> torch.nn.Module:
-    """A module with its weights, from its source. Other numbers are drawn anew each time."""
-    for seed in (torch.seed, random.seed, np.random.seed):
-        seed()
-    for name in purity.sources(folder):
-        del sys.modules[name]
-    made = _class(folder, source, kind)
-    try:
-        module: torch.nn.Module = made(**arguments)
-    except TypeError as error:
-        raise harness.Unsupported(
-            f'{kind} can\'t be made with "arguments": {arguments} of signature.json: {error}'
-        ) from error
-    try:
-        module.load_state_dict(state, assign=True)  # keeps the precision of the state
-    except RuntimeError as error:
-        raise harness.Unsupported(f"the state dict does not fit {kind} of {source}: {error}") from error
-    return module.eval()
-
-
 def _answers(module: Callable[..., list[torch.Tensor]], inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
     """The answers to small and large examples, with the same random numbers each time."""
     found = []
@@ -247,23 +233,6 @@ def _answers(module: Callable[..., list[torch.Tensor]], inputs: list[dict[str, A
 def _equal(one: list[torch.Tensor], other: list[torch.Tensor]) -> bool:
     """Whether two answers are the same but for rounding, which depends on the place of the weights in memory."""
     return all(np.allclose(a, b, rtol=1e-2, atol=1e-4, equal_nan=True) for a, b in zip(one, other, strict=True))
-
-
-def _class(folder: Path, source: str, name: str) -> Any:
-    path = folder / source
-    if ".." in Path(source).parts or not path.is_file():
-        raise harness.Unsupported(f'signature.json names the "source" {source!r}, which is not there')
-    sys.path.insert(0, str(path.parent))  # it may import its neighbours
-    spec = importlib.util.spec_from_file_location(path.stem, path)
-    if spec is None or spec.loader is None:
-        raise harness.Unsupported(f"the source {source!r} is not a Python file")
-    code = importlib.util.module_from_spec(spec)
-    sys.modules[path.stem] = code
-    spec.loader.exec_module(code)
-    made = getattr(code, name, None)
-    if not (isinstance(made, type) and issubclass(made, torch.nn.Module)):
-        raise harness.Unsupported(f'{source} has no torch.nn.Module {name!r}: name it as "class" in signature.json')
-    return made
 
 
 def _keras(path: Path) -> Loaded:
@@ -287,14 +256,7 @@ class _Called(torch.nn.Module):
 
 def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[str, Any]) -> Loaded:
     """Load a module that does not know its inputs: they are those in signature.json. One run counts its outputs."""
-    inputs = [dict(one) for one in stated.get("inputs") or [] if isinstance(one, dict)]
-    for one in inputs:
-        shape = one.get("shape")
-        if not one.get("name") or not isinstance(shape, list) or not isinstance(one.get("dtype"), str):
-            raise harness.Unsupported(f"the input {one} of signature.json lacks name, dtype or shape: {STATED}")
-    if not inputs:
-        raise harness.Unsupported(f"the inputs of a {kind} are unknown: {STATED}")
-    inputs = [{key: one[key] for key in ("name", "dtype", "shape")} for one in inputs]
+    inputs = _stated_inputs(stated, kind)
     module.eval()
     for one in module.parameters():  # TorchScript modules lack requires_grad_
         one.requires_grad = False
@@ -310,6 +272,18 @@ def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[
     if isinstance(module, torch.jit.ScriptModule):
         return Loaded(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), {}, limits)
     return Loaded(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), {}, limits)
+
+
+def _stated_inputs(stated: dict[str, Any], kind: str) -> list[dict[str, Any]]:
+    """The name, dtype and shape of each input in signature.json. Raises harness.Unsupported."""
+    inputs = [dict(one) for one in stated.get("inputs") or [] if isinstance(one, dict)]
+    for one in inputs:
+        shape = one.get("shape")
+        if not one.get("name") or not isinstance(shape, list) or not isinstance(one.get("dtype"), str):
+            raise harness.Unsupported(f"the input {one} of signature.json lacks name, dtype or shape: {STATED}")
+    if not inputs:
+        raise harness.Unsupported(f"the inputs of a {kind} are unknown: {STATED}")
+    return [{key: one[key] for key in ("name", "dtype", "shape")} for one in inputs]
 
 
 def _zero_padding(module: Any) -> list[str]:
@@ -329,11 +303,13 @@ def _with_zeros(_: Any, given: tuple[Any, ...], named: dict[str, Any], answer: t
     padding = given[2] if len(given) > 2 else named.get("src_key_padding_mask")
     if padding is None:
         return answer
-    return answer.masked_fill((padding if padding.dtype == torch.bool else padding < 0).unsqueeze(-1), 0)
+    is_padding = padding if padding.dtype == torch.bool else padding < 0
+    return answer.masked_fill(is_padding.unsqueeze(-1), 0)
 
 
 def _outputs(count: int, inputs: list[str]) -> list[str]:
-    return graph.distinct(["output"] if count == 1 else [f"output_{i}" for i in range(count)], inputs)
+    names = ["output"] if count == 1 else [f"output_{i}" for i in range(count)]
+    return graph.distinct(names, inputs)
 
 
 def _head(path: Path) -> bytes:
@@ -343,8 +319,6 @@ def _head(path: Path) -> bytes:
 
 def _members(path: Path) -> set[str]:
     """The file names, without folders, in a zip archive."""
-    import zipfile
-
     with zipfile.ZipFile(path) as archive:
         return {name.rsplit("/", 1)[-1] for name in archive.namelist()}
 

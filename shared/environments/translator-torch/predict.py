@@ -15,7 +15,9 @@ def load(folder: Path, file: str) -> harness.Ready:
     if (folder / file).is_dir():
         model = pretrained.load(folder / file)
         return lambda _: lambda arrays: model.call(model.module, {k: torch.from_numpy(v) for k, v in arrays.items()})
-    early = loading.load(folder, file, {}) if loading.kind_of(folder / file) in loading.SELF_DESCRIBING else None
+    early = None  # other files can be loaded only once the signature is known
+    if loading.kind_of(folder / file) in loading.SELF_DESCRIBING:
+        early = loading.load(folder, file, {})
 
     def ready(signature: dict[str, Any]) -> harness.Answer:
         loaded = early or loading.load(folder, file, signature["native"])

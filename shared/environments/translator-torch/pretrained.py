@@ -34,7 +34,7 @@ class Pretrained:
 
 
 def load(folder: Path) -> Pretrained:
-    """Raises Unsupported."""
+    """Load the model with the library that saved it. Raises Unsupported."""
     torch.seed()  # weights that a library draws at random must differ between the converter and the native run
     config = processing.read(folder / "config.json")
     kind = processing.read(folder / "config_sentence_transformers.json").get("model_type", "SentenceTransformer")
@@ -75,7 +75,9 @@ def _transformer(folder: Path, config: dict[str, Any]) -> Pretrained:
     unused = {"position_ids"}
     if not model.config.is_encoder_decoder or processing.start(config, [])["task"] not in ("next-token", "features"):
         unused.add("decoder_input_ids")
-    flags = {"return_dict": True} | ({"use_cache": False} if "use_cache" in parameters else {})
+    flags = {"return_dict": True}
+    if "use_cache" in parameters:
+        flags["use_cache"] = False
     names = [name for name in processing.INPUTS if name in parameters and name not in unused]
 
     def call(module: Any, inputs: Tensors) -> Any:
@@ -120,7 +122,9 @@ def _timm(folder: Path, config: dict[str, Any]) -> Pretrained:
         names = [names.get(str(at), at) for at in numbers]
     if not names and (subset := data.infer_imagenet_subset(model)):
         names = list(map(data.ImageNetInfo(subset).index_to_description, numbers))
-    classes = [str(name) for name in (names if names and len(names) == len(numbers) else numbers)]
+    if not names or len(names) != len(numbers):
+        names = numbers
+    classes = [str(name) for name in names]
     task = {0: "features", 1: "score"}.get(len(classes), "classification")
 
     def call(module: Any, inputs: Tensors) -> Tensors:

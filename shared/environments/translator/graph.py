@@ -42,28 +42,40 @@ def rename(model: ModelProto, inputs: dict[str, str], outputs: dict[str, str]) -
 
     Raises harness.Unsupported if one is missing because the converter found it unused.
     """
-    for values, names in ((model.graph.input, inputs), (model.graph.output, outputs)):
-        there = {one.name: one for one in values}
-        lost = [new for old, new in names.items() if old not in there]
-        if lost or len(there) != len(names):
-            raise harness.Unsupported(
-                f"the converter kept {', '.join(there) or 'nothing'} of {', '.join(names.values())}: export the model "
-                "without inputs that it does not use"
-            )
-        ordered = [onnx.ValueInfoProto.FromString(there[old].SerializeToString()) for old in names]
-        del values[:]
-        values.extend(ordered)
+    _reorder(model.graph.input, inputs)
+    _reorder(model.graph.output, outputs)
     new = {**inputs, **outputs}
-    wanted = set(new.values())
-    inner = {one for graph in graphs(model.graph) for node in graph.node for one in (*node.input, *node.output)}
-    inner |= {one.name for graph in graphs(model.graph) for one in graph.initializer}
-    new.update({name: f"{name}/inner" for name in inner & wanted if name not in new})
+    clashes = _inner_names(model) & set(new.values())
+    new.update({name: f"{name}/inner" for name in clashes if name not in new})
     for graph in graphs(model.graph):
         for node in graph.node:
             node.input[:] = [new.get(name, name) for name in node.input]
             node.output[:] = [new.get(name, name) for name in node.output]
         for value in (*graph.input, *graph.output, *graph.value_info, *graph.initializer):
             value.name = new.get(value.name, value.name)
+
+
+def _reorder(values: Any, names: dict[str, str]) -> None:
+    """Put a graph's inputs or outputs in the order of their old names. Raises harness.Unsupported if they differ."""
+    there = {one.name: one for one in values}
+    if there.keys() != names.keys():
+        raise harness.Unsupported(
+            f"the converter kept {', '.join(there) or 'nothing'} of {', '.join(names.values())}: export the model "
+            "without inputs that it does not use"
+        )
+    ordered = [onnx.ValueInfoProto.FromString(there[old].SerializeToString()) for old in names]
+    del values[:]
+    values.extend(ordered)
+
+
+def _inner_names(model: ModelProto) -> set[str]:
+    """The names of all constants, and of all values that nodes read or write."""
+    names: set[str] = set()
+    for graph in graphs(model.graph):
+        names.update(one.name for one in graph.initializer)
+        for node in graph.node:
+            names.update(node.input, node.output)
+    return names
 
 
 def _bounds(model: ModelProto) -> dict[str, list[int]]:
