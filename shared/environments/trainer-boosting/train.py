@@ -44,12 +44,11 @@ def train() -> None:
     dataset = data.dataset()
     name = parameters.pop("estimator", "xgboost" if dataset.has_classes else "xgboost_regressor")
     classifies = not name.endswith("_regressor")
-    patience = parameters.pop("early_stopping_rounds", PATIENCE)
-    if type(patience) is not int or patience < 0:
-        raise Refused(f"early_stopping_rounds is a number of rounds, or 0 for all, not {patience!r}")
+    patience = _pop_patience(parameters)
     encoded = data.encode(dataset, classifies=classifies, fill=False)
     rows, held_out = data.with_validation(encoded, classifies=classifies, seed=0, hold_out=patience > 0)
-    patience = patience if held_out.any() else 0
+    if not held_out.any():
+        patience = 0
     if patience and not {"n_estimators", "iterations", "num_boost_round", "num_trees"} & parameters.keys():
         parameters["n_estimators"] = ROUNDS
     model, package = make_model(name, parameters)
@@ -61,7 +60,7 @@ def train() -> None:
     numbered = None if package == "catboost" else classes
     y = rows.y if numbered is None else np.searchsorted(numbered, rows.y)
     weight = data.class_weights(rows.y, weights if classifies else None)
-    more = _more(model, package, patience, str(data.BASE / base["model"]) if base else None)
+    more = _fit_arguments(model, package, patience, base)
     if patience:
         more["eval_set"] = [(rows.x[held_out], y[held_out])]
     try:
@@ -81,6 +80,14 @@ def train() -> None:
     return data.save_report(signature(package, file, classes) | data.description(encoded, "float64"), metrics)
 
 
+def _pop_patience(parameters: dict[str, Any]) -> int:
+    """Remove early_stopping_rounds from the parameters, and return it. Raises Refused if it is invalid."""
+    patience = parameters.pop("early_stopping_rounds", PATIENCE)
+    if type(patience) is not int or patience < 0:
+        raise Refused(f"early_stopping_rounds is a number of rounds, or 0 for all, not {patience!r}")
+    return patience
+
+
 def _check_base(base: dict[str, Any], package: str, classes: np.ndarray | None) -> None:
     if base and base.get("framework") != package:
         raise Refused(
@@ -90,18 +97,19 @@ def _check_base(base: dict[str, Any], package: str, classes: np.ndarray | None) 
         raise Refused("the model in the channel base has other classes: more trees can't add or remove any")
 
 
-def _more(model: Any, package: str, patience: int, base: str | None) -> dict[str, Any]:
+def _fit_arguments(model: Any, package: str, patience: int, base: dict[str, Any]) -> dict[str, Any]:
     """Arguments of `fit` to stop early, to print the error of every tenth round, and to continue from a model."""
+    base_file = str(data.BASE / base["model"]) if base else None
     if package == "lightgbm":
         import lightgbm
 
         stops = [lightgbm.early_stopping(patience, verbose=False), lightgbm.log_evaluation(10)] if patience else []
-        return {"callbacks": stops, "init_model": base}
+        return {"callbacks": stops, "init_model": base_file}
     if patience:
         model.set_params(early_stopping_rounds=patience)
     if package == "catboost":
-        return {"verbose": 10 if patience else 0, "init_model": base}
-    return {"verbose": 10, "xgb_model": base}
+        return {"verbose": 10 if patience else 0, "init_model": base_file}
+    return {"verbose": 10, "xgb_model": base_file}
 
 
 def make_model(name: str, parameters: dict[str, Any]) -> tuple[Any, str]:

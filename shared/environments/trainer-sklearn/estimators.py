@@ -112,7 +112,7 @@ def make_model(parameters: dict[str, Any]) -> tuple[Any, str]:
 def signature(model: Any) -> dict[str, Any]:
     """The model's outputs; null stands for the number of rows."""
     kind = np.asarray(getattr(model, "classes_", np.zeros(1))).dtype.kind
-    label = "int64" if kind == "i" else "string" if kind == "U" else "float64"
+    label = {"i": "int64", "U": "string"}.get(kind, "float64")
     outputs: list[dict[str, Any]] = [
         {"name": "label" if is_classifier(model) else "prediction", "dtype": label, "shape": [None]}
     ]

@@ -32,10 +32,13 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
         "outputs": rows.outputs,
         "activation": plan.activation,
         "classifies": plan.classifies,
-        **({"size": rows.x.shape[2]} if rows.x.ndim == 4 else {}),
     }
+    architecture: Any = mlp.MLP
+    if rows.x.ndim == 4:  # images
+        architecture = mlp.ConvNet
+        arguments["size"] = rows.x.shape[2]
     device = _device()
-    model = (mlp.ConvNet if "size" in arguments else mlp.MLP)(**arguments).to(device)
+    model = architecture(**arguments).to(device)
     model.mean.copy_(torch.from_numpy(rows.mean))
     model.deviation.copy_(torch.from_numpy(rows.deviation))
     if not plan.classifies:
@@ -46,8 +49,8 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
         known = load_file(rows.base.file)
         kept = {name: value for name, value in known.items() if rows.base.same_outputs or not name.startswith(last)}
         model.load_state_dict(kept, strict=False)
-    columns = rows.x, rows.y if plan.classifies else rows.y[:, None], rows.weights
-    x, y, weights = (torch.from_numpy(one).to(device) for one in columns)
+    targets = rows.y if plan.classifies else rows.y[:, None]
+    x, y, weights = (torch.from_numpy(one).to(device) for one in (rows.x, targets, rows.weights))
     trained, held_out = (torch.from_numpy(np.flatnonzero(one)).to(device) for one in (~rows.held_out, rows.held_out))
     optimiser = torch.optim.Adam(model.parameters(), plan.learning_rate_init)
 

@@ -186,7 +186,9 @@ def _confusion(answers: np.ndarray, y: np.ndarray, classes: np.ndarray) -> dict[
     matrix = np.zeros((len(kept) + 1, len(kept) + 1), int)
     for (true, predicted), count in Counter(zip(y.tolist(), np.ravel(answers).tolist(), strict=True)).items():
         matrix[places.get(true, -1), places.get(predicted, -1)] += count
-    names = [*map(str, kept), *(["(other)"] if matrix[-1].any() or matrix[:, -1].any() else [])]
+    names = [str(one) for one in kept]
+    if matrix[-1].any() or matrix[:, -1].any():
+        names.append("(other)")
     return {"classes": names, "confusion": matrix[: len(names), : len(names)].tolist()}
 
 

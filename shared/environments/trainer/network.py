@@ -126,7 +126,9 @@ def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | 
     for epoch in range(1, plan.max_iter + 1):
         loss = run()
         found = loss if measure is None else measure()
-        report = {"epoch": epoch, "loss": loss} | ({} if measure is None else {"validation_loss": found})
+        report = {"epoch": epoch, "loss": loss}
+        if measure is not None:
+            report["validation_loss"] = found
         print(json.dumps(report))
         if measure is None or not plan.patience or found < best:
             best, since, kept = found, 0, weights()
