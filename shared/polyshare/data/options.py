@@ -48,7 +48,8 @@ class Options:
 
 
 def _list(text: str) -> tuple[str, ...]:
-    return tuple(str(item).strip() for item in (json.loads(text) if text.startswith("[") else text.split(",")))
+    items = json.loads(text) if text.startswith("[") else text.split(",")
+    return tuple(str(item).strip() for item in items)
 
 
 def _choice(values: Mapping[str, object]) -> Callable[[str], object]:

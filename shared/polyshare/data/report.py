@@ -35,15 +35,19 @@ class Report:
         found = []
         for topic in topics:
             texts = [text for one, text in self.lines if one == topic]
-            more = [f"and {len(texts) - most:,} more"] if len(texts) > most else []
-            found += [f"{topic}: {text}" for text in (*texts[:most], *more)]
+            found += [f"{topic}: {text}" for text in texts[:most]]
+            if len(texts) > most:
+                found.append(f"{topic}: and {len(texts) - most:,} more")
         return found
 
 
 def listed(items: Iterable[object], most: int = 8) -> str:
     """`a, b and 3 more`"""
     texts = [str(item)[:80] for item in items]
-    return ", ".join(texts[:most]) + (f" and {len(texts) - most:,} more" if len(texts) > most else "")
+    shown = ", ".join(texts[:most])
+    if len(texts) > most:
+        return f"{shown} and {len(texts) - most:,} more"
+    return shown
 
 
 def counted(count: int, noun: str) -> str:

@@ -73,10 +73,11 @@ class Table:
         return replace(self, columns=columns, lines=self.lines[:count])
 
     def padded(self, width: int) -> Table:
-        """With as many empty columns of its margin as give it this width, if there are enough."""
-        added = range(len(self.columns), width if width <= len(self.columns) + self.margin else 0)
-        empty = {str(at): pa.chunked_array([pa.repeat("", len(self))]) for at in added}
-        return replace(self, columns=self.columns | empty) if empty else self
+        """The table widened to `width` by the empty columns of its margin. It is unchanged if there are too few."""
+        if not len(self.columns) < width <= len(self.columns) + self.margin:
+            return self
+        empty = {str(at): pa.chunked_array([pa.repeat("", len(self))]) for at in range(len(self.columns), width)}
+        return replace(self, columns=self.columns | empty)
 
     def renamed(self, names: Sequence[str]) -> Table:
         return replace(self, columns=dict(zip(names, self.columns.values(), strict=True)))
@@ -90,7 +91,7 @@ class Table:
 
 
 def key(name: str) -> str:
-    """What the spellings of a column's name have in common."""
+    """A column's name in a normal form, which is the same for all its spellings."""
     name = name or "Unnamed: 0"  # format 2 stored a saved index, # and ' as parts of names
     return re.sub(r"^# |^'|'$|[\s_\ufeff\u200b]+|[.-](?=[^\W\d])", "", unicodedata.normalize("NFKC", name).casefold())
 

@@ -52,6 +52,10 @@ _FORMS = [
     )
 ]
 _EPOCH = datetime.date(1970, 1, 1)
+_EPOCH_WEEKDAY = _EPOCH.weekday()
+_PIVOT_YEAR = 69  # years of two digits mean 1969 to 2068, as in POSIX
+_MAX_LENGTH = 64  # a longer text is not a date
+_MAX_EXTRA_SPAN = 5 * 365  # days by which the order ymd may spread a column more than another order
 
 
 @dataclass(frozen=True)
@@ -64,7 +68,7 @@ class Dates:
 
 
 def looks_like(text: str) -> bool:
-    return len(text) < 64 and bool(_readings(re.sub(_TIME, "", text)))
+    return len(text) < _MAX_LENGTH and bool(_readings(re.sub(_TIME, "", text)))
 
 
 def read(cells: Cells, options: Options) -> Dates:
@@ -81,7 +85,7 @@ def orders(columns: Sequence[Dates]) -> list[str]:
     days = {order: np.concatenate([one.days[order] for one in columns]) for order in ORDERS}
     known = {order: found[~np.isnan(found)] for order, found in days.items()}
     best = [order for order in ORDERS if len(known[order]) == max(map(len, known.values()))]
-    if "ymd" in best and len(known["ymd"]) and np.ptp(known["ymd"]) > np.ptp(known[best[0]]) + 5 * 365:
+    if "ymd" in best and len(known["ymd"]) and np.ptp(known["ymd"]) > np.ptp(known[best[0]]) + _MAX_EXTRA_SPAN:
         best.remove("ymd")  # it takes the days of a month for years
     return best
 
@@ -91,23 +95,30 @@ def part(days: np.ndarray, name: str) -> np.ndarray:
     if name == "month":
         months = np.nan_to_num(days).astype("datetime64[D]").astype("datetime64[M]").astype(np.int64)
         return np.where(np.isnan(days), np.nan, months % 12 + 1)
-    return (days + 3) % 7 if name == "weekday" else days
+    return (days + _EPOCH_WEEKDAY) % 7 if name == "weekday" else days
 
 
 def _readings(text: str) -> dict[str, int]:
     """Days since 1970 by order. A spelling that has only one meaning has it in every order."""
     with suppress(ValueError):
         return dict.fromkeys(ORDERS, (datetime.datetime.fromisoformat(text).date() - _EPOCH).days)
-    text = _FILLER.sub("", text[:64].lower())
+    text = _FILLER.sub("", text[:_MAX_LENGTH].lower())
     text = re.sub(r"[a-zäéû]+", lambda word: f"M{_MONTHS.get(word[0], '?')} ", text).strip(" ,")
     for pattern, possible in _FORMS:
         if match := pattern.fullmatch(text):
             found = {}
             for order in possible:
                 parts = dict(zip(order, match.groups(), strict=True))
-                year = int(parts["y"])
-                year += 0 if len(parts["y"]) == 4 else 2000 if year < 69 else 1900
+                year = _year(parts["y"])
                 with suppress(ValueError):
                     found[order] = (datetime.date(year, int(parts["m"]), int(parts.get("d", 1))) - _EPOCH).days
             return dict.fromkeys(ORDERS, found[possible[0]]) if found and len(possible) == 1 else found
     return {}
+
+
+def _year(digits: str) -> int:
+    year = int(digits)
+    if len(digits) == 4:
+        return year
+    century = 2000 if year < _PIVOT_YEAR else 1900
+    return century + year

@@ -22,6 +22,7 @@ _LOOKS_LIKE = re.compile(
     re.IGNORECASE,
 )
 _SAMPLE = 200  # rows that show how a file writes numbers
+_MAX_LENGTH = 64  # a longer text is not a number
 
 
 @dataclass(frozen=True)
@@ -36,7 +37,7 @@ class Numbers:
 
 
 def looks_like(text: str) -> bool:
-    return len(text) < 64 and _LOOKS_LIKE.fullmatch(text) is not None
+    return len(text) < _MAX_LENGTH and _LOOKS_LIKE.fullmatch(text) is not None
 
 
 def read(table: Table, name: str, options: Options, room: np.ndarray | None = None) -> Numbers:
@@ -95,8 +96,12 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
     mark, assumed, ambiguous = _shown(point, comma), "", None
     if unclear.any() and not mark:
         has_commas = pc.any(pc.match_substring(values.filter(unclear), ",")).as_py()
-        mark = (options.decimal or "") if np.any(point != comma) else _assumed(table, options, has_commas=has_commas)
-        where, sign = table.where(int(np.argmax(unclear[codes])), name), "comma" if has_commas else "point"
+        if np.any(point != comma):  # the column shows both marks, so the rest of the file can't decide
+            mark = options.decimal or ""
+        else:
+            mark = _assumed(table, options, has_commas=has_commas)
+        where = table.where(int(np.argmax(unclear[codes])), name)
+        sign = "comma" if has_commas else "point"
         advice = "--param decimal=point or decimal=comma"
         if not mark:
             ambiguous = Unreadable(f"{where}: the {sign} can mark decimals or thousands. Choose with {advice}")
@@ -106,14 +111,22 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
     for sign, infinity in ((r"\+?", np.inf), ("-", -np.inf)):
         parsed[flags(pc.match_substring_regex(values, f"^{sign}inf(inity)?$")) & ~missing] = infinity
     others = np.flatnonzero((np.isnan(parsed) & ~missing)[codes])
-    return Numbers((parsed / 100 if unit == "%" else parsed)[codes], others, unit, assumed, ambiguous)
+    if unit == "%":
+        parsed /= 100
+    return Numbers(parsed[codes], others, unit, assumed, ambiguous)
 
 
 def _assumed(table: Table, options: Options, *, has_commas: bool) -> str:
     """The decimal mark of a column whose own cells don't show it; empty if nothing does."""
-    is_usual = table.separator == "," if has_commas else table.separator != ";"
-    fallback = "." if is_usual and not has_commas else options.trained_decimal or ("." if is_usual else "")
-    return options.decimal or decimal_mark(table) or fallback
+    if shown := options.decimal or decimal_mark(table):
+        return shown
+    if not has_commas and table.separator != ";":
+        return "."
+    if options.trained_decimal:
+        return options.trained_decimal
+    if has_commas and table.separator == ",":  # such a file doesn't use commas for decimals
+        return "."
+    return ""
 
 
 def _normal(values: Any) -> Any:
@@ -143,8 +156,11 @@ def _fits(values: Any) -> tuple[np.ndarray, np.ndarray]:
 
 
 def _shown(point: np.ndarray, comma: np.ndarray) -> str:
-    marks = "." * bool(np.any(point & ~comma)) + "," * bool(np.any(comma & ~point))
-    return marks if len(marks) == 1 else ""
+    """The decimal mark that some texts need; empty if none needs one, or if they need both."""
+    needs_point, needs_comma = np.any(point & ~comma), np.any(comma & ~point)
+    if needs_point == needs_comma:
+        return ""
+    return "." if needs_point else ","
 
 
 def _parsed(values: Any, fits: np.ndarray, mark: str) -> np.ndarray:

@@ -20,6 +20,13 @@ _MARKS = {
     codecs.BOM_UTF16_LE: "utf-16",
     codecs.BOM_UTF16_BE: "utf-16",
 }
+_START = 4096  # the bytes that show whether a file is UTF-16, or not text
+_UTF16_ZEROS = 0.25  # UTF-16 has more than this share of zero bytes,
+_UTF16_SKEW = 10  # and over this many times as many in one half of its characters as in the other
+_BYTES_PER_CONTROL = 50  # a text has at most one control character in this many bytes
+_SAMPLED_WORDS = 5000  # words outside ASCII that show the character set
+_INTACT_PER_DAMAGED = 5  # damaged UTF-8 has more intact letters outside ASCII than this for each damaged one
+_OTHER_SCRIPT = 0.6  # a text is not Latin if a larger share of the sample is in whole words outside ASCII
 _LATIN = ("cp1252", "cp1250", "mac_roman", "cp850")
 _OTHERS = [
     "cp1251",
@@ -41,16 +48,14 @@ _ODD = re.compile(r"(?<=[a-z])[À-ÞŠŽŒŸŚŹŤ]|[‚ƒ†‡ˆ‰‹›˜¤�
 
 def utf8(file: str, data: Bytes, stated: str | None, report: Report, *, partial: bool) -> Any:
     """An Arrow buffer with the text, without a byte order mark. A `partial` text can end inside a character."""
-    start = bytes(data[:4096])
-    charset = next((name for mark, name in _MARKS.items() if start.startswith(mark)), None)
-    if charset is None and start.count(0) > len(start) / 4:
-        even, odd = start[::2].count(0), start[1::2].count(0)
-        charset = "utf-16-le" if odd > 10 * even else "utf-16-be" if even > 10 * odd else None
+    start = bytes(data[:_START])
+    charset = _wide_charset(start)
     if charset is None:
-        if len(re.findall(rb"[\x02-\x08\x0e-\x19]", start)) > len(start) / 50:
+        if len(re.findall(rb"[\x02-\x08\x0e-\x19]", start)) > len(start) / _BYTES_PER_CONTROL:
             raise Unreadable(f"{file} is not text: save it as CSV, xlsx or Parquet")
         end = max(data.rfind(b"\n"), data.rfind(b"\r")) + 1 if partial else len(data)
-        buffer = pa.py_buffer(data)[3 * start.startswith(codecs.BOM_UTF8) : end]
+        begin = len(codecs.BOM_UTF8) if start.startswith(codecs.BOM_UTF8) else 0
+        buffer = pa.py_buffer(data)[begin:end]
         if _is_utf8(buffer):
             return buffer
         charset = stated or _guess(data)
@@ -65,6 +70,21 @@ def utf8(file: str, data: Bytes, stated: str | None, report: Report, *, partial:
         ) from error
 
 
+def _wide_charset(start: bytes) -> str | None:
+    """UTF-16 or UTF-32, if a byte order mark or the positions of the zero bytes show it."""
+    for mark, name in _MARKS.items():
+        if start.startswith(mark):
+            return name
+    if start.count(0) <= _UTF16_ZEROS * len(start):
+        return None
+    even, odd = start[::2].count(0), start[1::2].count(0)
+    if odd > _UTF16_SKEW * even:
+        return "utf-16-le"
+    if even > _UTF16_SKEW * odd:
+        return "utf-16-be"
+    return None
+
+
 def _is_utf8(buffer: Any) -> bool:
     offsets = pa.py_buffer(np.array([0, len(buffer)], np.int64))
     try:
@@ -75,17 +95,17 @@ def _is_utf8(buffer: Any) -> bool:
 
 
 def _guess(data: Bytes) -> str:
-    found = itertools.islice(re.finditer(rb"[\x80-\xff][ @-\xff]*", data), 5000)
+    found = itertools.islice(re.finditer(rb"[\x80-\xff][ @-\xff]*", data), _SAMPLED_WORDS)
     pieces = [bytes(data[max(0, one.start() - 1) : one.end()]) for one in found]
     sample = b" ".join(piece if piece[:1].isalpha() or piece[0] > 127 else piece[1:] for piece in pieces)
     decoded = sample.decode(errors="replace")
-    if sum(letter > "\x7f" for letter in decoded) > 5 * decoded.count("\ufffd"):
+    if sum(letter > "\x7f" for letter in decoded) > _INTACT_PER_DAMAGED * decoded.count("\ufffd"):
         return "utf-8"  # with a few damaged lines
     in_runs = sum(
         map(len, re.findall(rb"(?:[\x80-\xff][@-\xff]){2,}(?![a-z])|(?<![A-z])[\x80-\xff]{2}(?![A-z])", sample))
     )
-    if in_runs > len(sample.replace(b" ", b"")) * 0.6:  # whole words are outside ASCII
-        from charset_normalizer import from_bytes
+    if in_runs > len(sample.replace(b" ", b"")) * _OTHER_SCRIPT:
+        from charset_normalizer import from_bytes  # late: it is slow to import, and few files need it
 
         if best := from_bytes(sample, cp_isolation=_OTHERS).best():
             return best.encoding

@@ -23,25 +23,33 @@ from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, key
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 _SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
 _NONE = "\x1f"  # the separator of a single column
-_HEAD = 256 * 1024  # characters that show the separator
+_HEAD_SIZE = 256 * 1024  # the characters that are examined for the separator
+_MIN_HEAD_LINES = 4  # are examined even if they are longer
+_MAX_HEAD_LINES = 5000  # with empty lines and comments
+_NAME_LINES = 20  # the lines in which an expected name is searched
+_SCORED_ROWS, _SCORED_COLUMNS = 20, 50  # the cells that are examined for other separators
+_OTHER_SEPARATOR = re.compile(r"[\t;|,]|\d +-?\d+\.")  # or a space between numbers
+# Spaces also separate the words of a text, so they need more evidence than other separators.
+_SPACE_MIN_NUMBERS = 0.25  # share of the cells
+_SPACE_MIN_REGULAR = 0.8  # share of the rows
+_SPACE_WEIGHT = 0.95
+# The lines of a real quoted text can each have a few separators by chance.
+_CHANCE_CELLS, _CHANCE_CELLS_WITH_TABS = 3, 1
+_MIN_BLOCK, _BLOCK_PER_COLUMN = 1024**2, 16 * 1024  # bytes that Arrow parses at once
 
 
 def read(file: str, text: Any, options: Options, report: Report, expected: header.Expected, most: int | None) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
     csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
-    head, size = list[str](), 0
-    for line in itertools.islice(lines(file, text), options.skip, options.skip + 5000):
-        if (size > _HEAD and len(head) > 3) or len(head) >= header.ROWS:
-            break
-        if line.strip() and not (line.startswith("#") and head and head[-1].startswith("#") and "# " in line[:3]):
-            head.append(line)
-            size += len(line)
-    stated = re.match(r'"?sep=(.)"?\W*$', head[0], re.IGNORECASE) if head else None  # a line for Excel
-    separator = options.separator or (stated[1] if stated else _separator(file, head, expected))
+    head = _head(file, text, options.skip)
+    stated = _excel_separator(head)
+    separator = options.separator or stated or _guess_separator(file, head, expected)
     rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated))
     top, rows = header.find(file, rows, options, report, expected)
     is_spaced = separator == " " or any(f'{separator} "' in line for line in head)
-    body = None if is_spaced or most is not None else _regular(text, separator, top)
+    body = None
+    if not is_spaced and most is None:
+        body = _regular(text, separator, top)
     columns, numbered = body or grid.collect(file, itertools.islice(rows, most), top.width, report)
     return grid.table(file, top, columns, numbered, separator, report)
 
@@ -71,12 +79,13 @@ def records(file: str, text: Iterable[str], separator: str, report: Report, skip
     def reader(source: Iterable[str], **more: Any) -> Iterator[list[str]]:
         return csv.reader(source, delimiter=separator, skipinitialspace=True, **more)
 
+    chance_cells = _CHANCE_CELLS_WITH_TABS if separator == "\t" else _CHANCE_CELLS
     number = skip + 1
     while True:
         try:
             for cells in reader(iter(feed, None), strict=True):
                 has_whole_lines = len(used) > 1 and all(line.count(separator) == len(cells) - 1 for line in used)
-                if has_whole_lines and len(cells) > (1 if separator == "\t" else 3):
+                if has_whole_lines and len(cells) > chance_cells:
                     raise csv.Error("the quotation marks are in different rows")
                 yield number, cells
                 number += len(used)
@@ -99,39 +108,92 @@ def records(file: str, text: Iterable[str], separator: str, report: Report, skip
         number += 1
 
 
-def _separator(file: str, head: list[str], expected: header.Expected) -> str:
+def _head(file: str, text: Any, skip: int) -> list[str]:
+    """The first lines that are not empty. Of a block of comments, only the first line is kept."""
+    head: list[str] = []
+    size = 0
+    for line in itertools.islice(lines(file, text), skip, skip + _MAX_HEAD_LINES):
+        if len(head) >= header.ROWS or (size > _HEAD_SIZE and len(head) >= _MIN_HEAD_LINES):
+            break
+        continues_comment = line.startswith(("# ", "## ")) and bool(head) and head[-1].startswith("#")
+        if line.strip() and not continues_comment:
+            head.append(line)
+            size += len(line)
+    return head
+
+
+def _excel_separator(head: list[str]) -> str | None:
+    """The separator that a first line such as `sep=;` states for Excel."""
+    if head and (stated := re.match(r'"?sep=(.)"?\W*$', head[0], re.IGNORECASE)):
+        return stated[1]
+    return None
+
+
+def _guess_separator(file: str, head: list[str], expected: header.Expected) -> str:
     """The separator that gives most rows the same width, and leaves the fewest other separators in their cells."""
-    if head and len(expected.names) == 1 and key(head[0].strip().strip('"')) in map(key, expected.names):
+    if _is_one_column(file, head, expected):
         return _NONE
-    if expected.texts and not any(
-        key(name) in map(key, re.split(r'[\t;|,"]', line)) for name in expected.names for line in head[:20]
-    ):
-        is_list = file.lower().endswith(".txt") and "\t" not in "".join(head[:1])
-        if is_list or not set(_SEPARATORS) & set("".join(head[:1])):
-            return _NONE
-    scores = {}
-    for separator in (*_SEPARATORS, " "):
-        if not any(separator in line for line in head):
-            continue
-        rows = [cells for _, cells in records(file, head, separator, Report())]
-        widths = [len(cells) for cells in rows]
-        width, count = (Counter(one for one in widths if one > 1).most_common(1) or [(0, 0)])[0]
-        if not count or (widths[0] < 2 and (count < 2 or count * 2 <= len(widths) - widths.index(width))):
-            continue
-        cells = [cell.strip() for row in [row for row in rows if len(row) == width][-20:] for cell in row[:50]]
-        is_number = [numbers.looks_like(cell) and cell[-1] != "," and " " not in cell for cell in cells]
-        if separator == " " and (sum(is_number) * 4 < len(cells) or count < 0.8 * len(rows)):
-            continue  # words of a text
-        others = re.compile(r"[\t;|,]|\d +-?\d+\.")
-        clean = sum(number or not others.search(cell) for cell, number in zip(cells, is_number, strict=True))
-        scores[separator] = count / len(rows) * (1 + clean / len(cells)) * (0.95 if separator == " " else 1)
-    return max(scores, key=scores.__getitem__, default=",")
+    scores = {separator: _score(file, head, separator) for separator in (*_SEPARATORS, " ")}
+    best = max(scores, key=scores.__getitem__)
+    return best if scores[best] else ","
+
+
+def _is_one_column(file: str, head: list[str], expected: header.Expected) -> bool:
+    """Whether each line is one cell, because the model expects one column and the file doesn't contradict it."""
+    first = head[0] if head else ""
+    names = set(map(key, expected.names))
+    if head and len(expected.names) == 1 and key(first.strip().strip('"')) in names:
+        return True
+    if not expected.texts:
+        return False
+    if any(key(cell) in names for line in head[:_NAME_LINES] for cell in re.split(r'[\t;|,"]', line)):
+        return False
+    if file.lower().endswith(".txt"):  # usually a list of sentences, which can have commas
+        return "\t" not in first
+    return not any(separator in first for separator in _SEPARATORS)
+
+
+def _score(file: str, head: list[str], separator: str) -> float:
+    """How well a separator fits the lines; 0 if it makes no table of them."""
+    if not any(separator in line for line in head):
+        return 0
+    rows = [cells for _, cells in records(file, head, separator, Report())]
+    regular = _regular_rows(rows)
+    if not regular:
+        return 0
+    cells = [cell.strip() for row in regular[-_SCORED_ROWS:] for cell in row[:_SCORED_COLUMNS]]
+    texts = [cell for cell in cells if not _is_one_number(cell)]
+    clean = len(cells) - sum(1 for text in texts if _OTHER_SEPARATOR.search(text))
+    score = len(regular) / len(rows) * (1 + clean / len(cells))
+    if separator != " ":
+        return score
+    if len(cells) - len(texts) < _SPACE_MIN_NUMBERS * len(cells) or len(regular) < _SPACE_MIN_REGULAR * len(rows):
+        return 0
+    return score * _SPACE_WEIGHT
+
+
+def _regular_rows(rows: list[list[str]]) -> list[list[str]]:
+    """The rows of the most frequent width above 1. There are none if only a few lines of a list have the separator."""
+    widths = [len(row) for row in rows]
+    counts = Counter(width for width in widths if width > 1)
+    if not counts:
+        return []
+    width, count = counts.most_common(1)[0]
+    from_table_start = len(widths) - widths.index(width)
+    is_majority = count > 1 and count > from_table_start / 2
+    if widths[0] <= 1 and not is_majority:
+        return []
+    return [row for row in rows if len(row) == width]
+
+
+def _is_one_number(cell: str) -> bool:
+    return numbers.looks_like(cell) and not cell.endswith(",") and " " not in cell
 
 
 def _regular(text: Any, separator: str, top: header.Top) -> tuple[list[Cells], np.ndarray] | None:
     """The columns and line numbers below the header; None unless each line is one whole row."""
     names = [str(at) for at in range(top.width)]
-    block = min(max(1024**2, top.width * 16 * 1024), MAX_LINE // 2)
+    block = min(max(_MIN_BLOCK, top.width * _BLOCK_PER_COLUMN), MAX_LINE // 2)
     try:
         found = pyarrow.csv.read_csv(
             pa.BufferReader(text),

@@ -48,7 +48,7 @@ def read(
         if source.suffix == ".parquet" or start.startswith(b"PAR1\x15"):
             table = records.of_parquet(file, data, report, most)
         elif start.startswith(b"PK\x03\x04"):
-            from polyshare.data.files import sheets
+            from polyshare.data.files import sheets  # late: openpyxl is slow to import
 
             table = sheets.read(file, data, options, report, expected, most)
         else:

@@ -18,7 +18,11 @@ TOTAL = re.compile(
     r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|итого|合计|合計):?",
     re.I,
 )
-_FOOTNOTES = 100  # lines at most
+_MAX_FOOTNOTES = 100  # lines
+_FOOTER_CELLS = 50  # the cells of a row that are examined for a total or a footnote
+_MIN_ROWS_FOR_MEAN = 2 * FEW  # up to this many rows, "mean" can be the name of an ordinary row
+_MIN_SENTENCES = 3  # among its first rows, that make a column one of sentences
+_LISTED_LINES = 5
 
 
 def collect(file: str, rows: Iterable[Row], width: int, report: Report) -> tuple[list[Cells], np.ndarray]:
@@ -26,26 +30,22 @@ def collect(file: str, rows: Iterable[Row], width: int, report: Report) -> tuple
     comments: list[int] = []
     notes: list[Row] = []  # allowed only at the end
 
-    def ragged(line: int, cells: list[str]) -> Unreadable:
-        return Unreadable(
-            f"{file}, line {line} has {counted(len(cells), 'cell')}, but the table has {counted(width, 'column')}: "
-            "correct the line, or use --param separator=… or skip=N if the table was not recognised"
-        )
-
     def whole() -> Iterator[Row]:
         for line, cells in rows:
             if len(cells) != width and not "".join(cells).strip(" \t\0\x1a"):
                 yield line, [""] * width
-            elif len(cells) == width or (len(cells) > width and not any(map(str.strip, cells[width:]))):
+            elif len(cells) == width or _has_empty_margin(cells, width):
                 if notes and any(cells):
-                    raise ragged(*notes[0])
+                    raise _ragged(file, notes[0], width)
                 yield line, cells[:width]
             elif is_comment(cells) or (cells[0].startswith("#") and len(cells) <= width / 2):
                 comments.append(line)
-            elif len(notes) < _FOOTNOTES and len(cells) <= max(1, width / 2) and (notes or _is_note(cells[0])):
+            elif _extends_footnotes(notes, cells, width):
                 notes.append((line, cells))
+            elif notes:
+                raise _ragged(file, notes[0], width)
             else:
-                raise ragged(*(notes[0] if notes else (line, cells)))
+                raise _ragged(file, (line, cells), width)
 
     found = columns_of(whole(), width)
     _left_out(file, comments, "comment", report)
@@ -66,7 +66,8 @@ def table(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separato
         dropped["comment"] = comments[flags(rest)]
     for what, rows in dropped.items():
         is_at_the_end = what == "empty row" and len(rows) and rows[0] == len(lines) - len(rows)
-        _left_out(file, [] if is_at_the_end else lines[rows].tolist(), what, report)
+        if not is_at_the_end:
+            _left_out(file, lines[rows].tolist(), what, report)
     found = _without_footer(found.without(np.concatenate(list(dropped.values()))), report)
     if not len(found):
         raise Unreadable(f"{file} has a header and no rows")
@@ -84,10 +85,12 @@ def named(
     while not names and end > 1 and _is_empty(columns[end - 1]):
         end -= 1
     for at, cells in enumerate(columns[:end]):
-        name = names[at].strip() if names else ""
-        if names and not name and _is_empty(cells):
-            continue
-        own = name or (f"Unnamed: {at}" if names else str(at))
+        name, own = "", str(at)
+        if names:
+            name = names[at].strip()
+            if not name and _is_empty(cells):
+                continue
+            own = name or f"Unnamed: {at}"
         if own in kept:
             own = next(f"{own}.{n}" for n in range(1, len(columns) + 1) if f"{own}.{n}" not in kept)
             report.warn(f"{file} has several columns {name[:80]!r}: column {at + 1} is named {own[:80]!r}")
@@ -97,6 +100,26 @@ def named(
     if not kept:
         raise Unreadable(f"{file} has no column of numbers, dates or texts")
     return Table(file, kept, lines, separator, names is not None, frozenset(unnamed), len(columns) - end)
+
+
+def _has_empty_margin(cells: list[str], width: int) -> bool:
+    """Whether a row is wider than the table only by empty cells."""
+    return len(cells) > width and not any(map(str.strip, cells[width:]))
+
+
+def _extends_footnotes(notes: list[Row], cells: list[str], width: int) -> bool:
+    """Whether a row is a footnote. The first must look like a note; for further ones it is enough to be short."""
+    if len(notes) >= _MAX_FOOTNOTES or len(cells) > max(1, width / 2):
+        return False
+    return bool(notes) or _is_note(cells[0])
+
+
+def _ragged(file: str, row: Row, width: int) -> Unreadable:
+    line, cells = row
+    return Unreadable(
+        f"{file}, line {line} has {counted(len(cells), 'cell')}, but the table has {counted(width, 'column')}: "
+        "correct the line, or use --param separator=… or skip=N if the table was not recognised"
+    )
 
 
 def _is_empty(cells: Cells) -> bool:
@@ -116,21 +139,45 @@ def _rows_like(columns: list[Cells], first: Cells, wanted: Sequence[str]) -> np.
 
 
 def _without_footer(found: Table, report: Report) -> Table:
+    """The table without the totals and footnotes at its end."""
     columns, end = list(found.columns.values()), len(found)
-    while len(columns) > 1 and end > max(1, len(found) - _FOOTNOTES):
-        filled = [(cells, text) for cells in columns if (text := cells[end - 1].as_py()).strip()]
-        words = [(cells, text) for cells, text in filled[:50] if not numbers.looks_like(text.strip())]
-        if len(words) != 1 or words[0][0] is not filled[0][0]:
-            break
-        cells, text = words[0]
-        is_total = TOTAL.fullmatch(text.strip()) or (end > 2 * FEW and text.strip().lower() in ("average", "mean"))
-        is_note = len(filled) == 1 and len(columns) > 2 and cells is columns[0] and _is_note(text)
-        is_note = is_note and end > FEW and sum(map(_is_note, cells[:FEW].to_pylist())) < 3  # not a column of sentences
-        if not (is_total or is_note) or pc.sum(pc.equal(cells, text)).as_py() > 1:
+    while len(columns) > 1 and end > max(1, len(found) - _MAX_FOOTNOTES):
+        kind = _footer_kind(columns, end - 1)
+        if kind is None:
             break
         end -= 1
-        _left_out(found.file, [found.lines[end]], "total" if is_total else "footnote", report)
+        _left_out(found.file, [found.lines[end]], kind, report)
     return found.head(end) if end < len(found) else found
+
+
+def _footer_kind(columns: list[Cells], row: int) -> str | None:
+    """Classify a row as "total" or "footnote"; None if it is data.
+
+    Both kinds start with a text that no other row has, and have no further text.
+    """
+    filled = [(cells, text) for cells in columns if (text := cells[row].as_py()).strip()]
+    words = [(cells, text) for cells, text in filled[:_FOOTER_CELLS] if not numbers.looks_like(text.strip())]
+    if len(words) != 1 or words[0][0] is not filled[0][0]:
+        return None
+    cells, text = words[0]
+    is_alone_at_start = len(filled) == 1 and cells is columns[0] and len(columns) > 2
+    if _is_total(text.strip(), row):
+        kind = "total"
+    elif is_alone_at_start and row >= FEW and _is_note(text) and not _has_sentences(cells):
+        kind = "footnote"
+    else:
+        return None
+    is_repeated = pc.sum(pc.equal(cells, text)).as_py() > 1
+    return None if is_repeated else kind
+
+
+def _is_total(text: str, rows_above: int) -> bool:
+    is_mean = text.lower() in ("average", "mean") and rows_above >= _MIN_ROWS_FOR_MEAN
+    return is_mean or TOTAL.fullmatch(text) is not None
+
+
+def _has_sentences(cells: Cells) -> bool:
+    return sum(map(_is_note, cells[:FEW].to_pylist())) >= _MIN_SENTENCES
 
 
 def _is_note(text: str) -> bool:
@@ -141,4 +188,4 @@ def _is_note(text: str) -> bool:
 
 def _left_out(file: str, lines: Sequence[int], what: str, report: Report) -> None:
     if lines:
-        report.add("left out", f"{counted(len(lines), what)} in {file}, line {listed(lines, 5)}")
+        report.add("left out", f"{counted(len(lines), what)} in {file}, line {listed(lines, _LISTED_LINES)}")

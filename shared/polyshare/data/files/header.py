@@ -8,26 +8,40 @@ from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Literal
 
 from polyshare.data.cells import dates, numbers, words
+from polyshare.data.files import numeric_header
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, counted
 from polyshare.data.table import Row, check_size, key
 
-ROWS = 200  # that are examined
-FEW = 10  # rows, among which no row stands out as units or a footnote
-_CELLS, _COLUMNS = 200_000, 20  # at most; and the columns at each end of a row that are examined
+ROWS = 200  # the first rows of a file, which are examined
+FEW = 10  # in a table with fewer rows, no row is taken for units or a footnote
+_MAX_CELLS = 200_000  # a wide table is examined only up to this size,
+_MIN_ROWS = 6  # but in at least this many rows
+_EDGE_COLUMNS = 20  # the columns at each end of a row that are examined
+_TYPE_ROWS = 30  # the last rows of the sample, which show the type of a column
+_VALUES_PER_TEXT = 3  # a column is typed if it has more numbers or dates than this for each text
+_SINGLE_CELL_WEIGHT = 0.2  # in the vote on the width: a row of one cell is usually a title or a note
+_HEADER_DISTANCE = 20  # the rows below the titles in which the header can be
+_MIN_DATA_CELLS = 3  # a row without names is data if it fills this many cells, or all columns
+_TITLE_CELLS = 2  # a title can be a label and its value, such as "Date, 2024-01-31",
+_TITLE_COLUMNS = 3  # which lie within this many columns
+_MIN_R_ROWS = 5  # the row numbers that show a table written by R
+_MIN_BARE_HEADER = 4  # the columns 0, 1, 2, … that are a header although none is expected
+_EMAIL_OR_ID = re.compile(r"\w@\w+\.|\d-\d+-\d")  # such a cell is data, and never a name
 _ADVICE = "--param header=true or false; skip=N skips the first lines"
 
 
 @dataclass(frozen=True)
 class Expected:
-    """What the model or the training data say about a file. A few rows alone often can't show their header."""
+    """Hints about a file from the model or the training data. A few rows alone often don't reveal their header."""
 
-    names: Collection[str] = ()  # that a header is likely to have
-    categories: Collection[str] = ()  # that only rows have
+    names: Collection[str] = ()  # the likely names in the header
+    categories: Collection[str] = ()  # texts that occur in the data, and not in the header
     bare: bool = False  # in doubt, there is no header
-    numbers: bool = False  # rows have no texts
+    numbers: bool = False  # the data have no texts
     texts: bool = False  # in doubt, there is one column
 
 
@@ -44,15 +58,7 @@ def find(
     file: str, rows: Iterator[Row], options: Options, report: Report, expected: Expected
 ) -> tuple[Top, Iterator[Row]]:
     """The start of the table and its rows of data."""
-    head: list[Row] = []
-    filled = size = 0
-    for row in rows:
-        check_size(file, 1, len(row[1]))
-        head.append(row)
-        filled += any(map(str.strip, row[1])) and not is_comment(row[1])
-        size += len(row[1])
-        if filled >= ROWS or (size > _CELLS and filled > 5):
-            break
+    head = _head(file, rows)
     seen = [(line, [cell.strip() for cell in cells]) for line, cells in head if any(map(str.strip, cells))]
     if not seen:
         raise Unreadable(f"{file} is empty")
@@ -60,11 +66,15 @@ def find(
     at, is_header = sample.start(options.header, expected, report)
     if at:
         report.notice(f"{file}: skipped {counted(at, 'line')} above the table, which starts in line {seen[at][0]}")
-    names = sample.names(at) if is_header else None
-    at += is_header
-    if is_header and sample.has_units(at):
-        report.notice(f"{file}: skipped line {seen[at][0]}, which has units or other texts above columns of numbers")
+    names = None
+    if is_header:
+        names = sample.names(at)
         at += 1
+        if sample.has_units(at):
+            report.notice(
+                f"{file}: skipped line {seen[at][0]}, which has units or other texts above columns of numbers"
+            )
+            at += 1
     if at == len(seen):
         raise Unreadable(f"{file} has a header and no rows")
     line = seen[at][0]
@@ -73,7 +83,7 @@ def find(
 
 
 def is_comment(cells: list[str]) -> bool:
-    """Whether a row is a comment. A colour such as #ff0000 is none, nor is `#` as a column's name."""
+    """Whether a row is a comment. A colour such as #ff0000 and a column named `#` are not comments."""
     if not cells:
         return False
     first = cells[0].lstrip()
@@ -82,80 +92,91 @@ def is_comment(cells: list[str]) -> bool:
     return re.match(r"(#+|//) +\S", first) is not None
 
 
-def _kind(cell: str) -> str:
+def _head(file: str, rows: Iterator[Row]) -> list[Row]:
+    """Take the rows to examine from `rows`. Empty rows and comments don't count towards the limit."""
+    head: list[Row] = []
+    filled = size = 0
+    for line, cells in rows:
+        check_size(file, 1, len(cells))
+        head.append((line, cells))
+        if any(map(str.strip, cells)) and not is_comment(cells):
+            filled += 1
+        size += len(cells)
+        if filled >= ROWS or (size > _MAX_CELLS and filled >= _MIN_ROWS):
+            break
+    return head
+
+
+def _kind(cell: str) -> Literal["missing", "value", "text"]:
+    """Classify a cell. A value is a number or a date."""
     if cell.lower() in words.NO_VALUE:
         return "missing"
-    return "value" if numbers.looks_like(cell) or (re.search(r"\d", cell) and dates.looks_like(cell)) else "text"
+    if numbers.looks_like(cell) or (re.search(r"\d", cell) and dates.looks_like(cell)):
+        return "value"
+    return "text"
+
+
+def _usual_width(rows: list[list[str]]) -> int:
+    """The most frequent number of cells in a row. Of two equally frequent numbers, the larger wins."""
+    widths = Counter(len(row) for row in rows if not is_comment(row))
+
+    def votes(width: int) -> float:
+        return widths[width] if width > 1 else widths[width] * _SINGLE_CELL_WEIGHT
+
+    return max(widths, key=lambda width: (votes(width), width), default=1)
 
 
 class _Sample:
-    """The first rows that are not empty."""
+    """The first non-empty rows of a file. `at` is the position of a row among them.
+
+    A *typed* column has numbers or dates. A text in a typed column is the main sign of a header.
+    """
 
     def __init__(self, file: str, rows: list[list[str]], lines: list[int]) -> None:
         self.file, self.rows, self.lines = file, rows, lines
-        widths = Counter(len(row) for row in rows if not is_comment(row)) or Counter([1])
-        self.width = max(widths, key=lambda width: (widths[width] * (1 if width > 1 else 0.2), width))
+        self.width = _usual_width(rows)
         self.full = [row for row in rows if len(row) == self.width and not is_comment(row)]
-        later = self.full[len(self.full) // 2 :]
-        used = [at for at in range(self.width) if any(row[at] for row in later)]
-        self.used, self.examined = len(used), sorted({*used[:_COLUMNS], *used[-_COLUMNS:]})
-        kinds = {at: Counter(_kind(row[at]) for row in later[-30:]) for at in self.examined}
-        self.typed = [at for at, kind in kinds.items() if kind["value"] > 3 * kind["text"]]  # numbers or dates
+        later = self.full[len(self.full) // 2 :]  # safely below titles and the header
+        used = [column for column in range(self.width) if any(row[column] for row in later)]
+        self.used = len(used)  # the number of columns that are not empty
+        self.examined = sorted({*used[:_EDGE_COLUMNS], *used[-_EDGE_COLUMNS:]})
+        kinds = {column: Counter(_kind(row[column]) for row in later[-_TYPE_ROWS:]) for column in self.examined}
+        self.typed = [column for column, kind in kinds.items() if kind["value"] > _VALUES_PER_TEXT * kind["text"]]
 
     def start(self, stated: bool | None, expected: Expected, report: Report) -> tuple[int, bool]:
-        """The position of the table's first row, and whether that is a header."""
-        known = [len(row) == self.width and any(cell in expected.categories for cell in row) for row in self.rows]
-        first = next((at for at, row in enumerate(self.rows) if known[at] or not self._is_title(row)), 0)
-        if expected.texts and self.width == 1:  # a text can look like a comment
-            first = 0
+        """The position of the table's first row, and whether that is a header. `stated` is the parameter `header`."""
+        first = self._below_titles(expected)
         if stated is False:
             return first, False
-        keys = set(map(key, expected.names))
-        if any(map(numbers.looks_like, keys)):  # rows can have some of these too
-            if keys <= set(map(key, self.rows[first])):
-                return first, True
-            keys = {one for one in keys if not numbers.looks_like(one)}
-        matches = [len(keys & set(map(key, row))) for row in self.rows[: first + 20]] if keys else [0]
-        if max(matches) * 2 > len(keys):
-            return matches.index(max(matches)), True
-        is_row = not stated and known[first]
-        above = range(max(0, first - 1), min(len(self.rows), first + 20))
-        names = [at for at in above if self._can_name(at)]
-        if names and not is_row:
-            best = max(names, key=lambda at: (self._texts(at), not is_comment(self.rows[at]), self._variety(at)))
-            before = [at for at in range(first, best) if not self._texts(at) and not self._is_title(self.rows[at])]
-            if all(self._filled(self.rows[at]) < min(self.used, 3) for at in before):
-                return best, True
+        if (at := self._header_with_names(first, expected.names)) is not None:
+            return at, True
+        is_data = not stated and self._has_expected_category(self.rows[first], expected)
+        if not is_data and (at := self._header_above_values(first)) is not None:
+            return at, True
         if stated:
             return first, True
-        is_header = not is_row and self._is_header(first, expected)
-        if not is_header:
+        if is_data or not self._is_header(first, expected):
             report.notice(f"{self.file} has no header: its columns are numbered from 0 (--param header=true)")
-        elif not self._texts(first):
+            return first, False
+        if not self._texts(first):
             report.notice(f"{self.file}: line {self.lines[first]} is read as the header (--param header=false)")
-        return first, is_header
+        return first, True
 
     def names(self, at: int) -> list[str]:
-        """The names in a header, for each column."""
-        row, below = [re.sub(r"^'(.+)'$", r"\1", name) for name in self.rows[at]], self.rows[at + 1 :]
+        """The column names in a header, without single quotation marks and without the mark of a comment."""
+        row = [re.sub(r"^'(.+)'$", r"\1", name) for name in self.rows[at]]
         if row[0] == "#" and len(row) == self.width + 1:
             return row[1:]
         if is_comment(row) and not row[0].startswith("# of "):
             row[0] = row[0].lstrip("#/ ")
         while len(row) > self.width and not row[-1]:
             row.pop()
-        if len(row) == self.width - 1 and any(one[-1] for one in below):
-            labels = [one[0] for one in below]
-            if (
-                len(labels) >= 5
-                and not row[0].lower().endswith("id")
-                and labels == [str(number + 1) for number in range(len(labels))]
-            ):
-                return ["", *row]  # R has no name for the row numbers
+        if self._omits_row_numbers(row, self.rows[at + 1 :]):
+            return ["", *row]
         return row
 
     def has_units(self, at: int) -> bool:
-        """Whether a row has only texts above the columns of numbers and dates, and nothing that rows below have."""
+        """Whether a row holds units: it has no values in the typed columns, and its texts occur in no other row."""
         if at + FEW > len(self.rows) or len(self.rows[at]) != self.width or not self._texts(at):
             return False
         row = self.rows[at]
@@ -164,87 +185,155 @@ class _Sample:
         texts = [column for column in self.typed if _kind(row[column]) == "text"]
         if any(other[column] == row[column] for other in self.full if other != row for column in texts):
             return False
-        others = [row[column] for column in self.examined if column not in self.typed]
-        return not any(self._recurs(row).values()) and (self._texts(at) > 1 or not any(others))
+        if any(self._recurs(row).values()):
+            return False
+        # A single text could be a wrong cell in a row of data, so the rest of that row must be empty.
+        return len(texts) > 1 or not any(row[column] for column in self.examined if column not in self.typed)
+
+    def _below_titles(self, expected: Expected) -> int:
+        """The first row that is neither a title nor a comment."""
+        if expected.texts and self.width == 1:  # a text can look like a comment
+            return 0
+        for at, row in enumerate(self.rows):
+            if self._has_expected_category(row, expected) or not self._is_title(row):
+                return at
+        return 0
+
+    def _has_expected_category(self, row: list[str], expected: Expected) -> bool:
+        return len(row) == self.width and any(cell in expected.categories for cell in row)
 
     def _is_title(self, row: list[str]) -> bool:
-        filled = [cell for cell in row if cell]
         if is_comment(row) or (row[0].startswith("#") and len(row) != self.width):
             return True
-        if len(row) != self.width:
-            return len(filled) <= max(min(2, self.used - 2), self.used / 2) and _kind(filled[0]) == "text"
-        is_detail = len(filled) == 1 or (len(filled) == 2 and self.used > 3 and row.index(filled[1]) < 3)
-        return is_detail and self.used > 1 and _kind(filled[0]) == "text" and not any(self._recurs(row).values())
-
-    def _can_name(self, at: int) -> bool:
-        row = self.rows[at]
-        if self._texts(at) <= sum(_kind(row[column]) == "value" for column in self.typed if column < len(row)):
+        filled = [cell for cell in row if cell]
+        if _kind(filled[0]) != "text":
             return False
-        fits = len(row) - (row[0] == "#") == self.width or not is_comment(row)
-        return fits and self._variety(at) * 2 > self.used and not all(self._recurs(row).values() or [False])
+        if len(row) != self.width:
+            is_short = len(filled) <= _TITLE_CELLS and len(filled) + _TITLE_CELLS <= self.used
+            return is_short or len(filled) <= self.used / 2
+        # Spreadsheets pad a title to the width of the table.
+        if any(self._recurs(row).values()):
+            return False
+        if len(filled) == _TITLE_CELLS:
+            return self.used > _TITLE_COLUMNS and row.index(filled[1]) < _TITLE_COLUMNS
+        return len(filled) == 1 and self.used > 1
+
+    def _header_with_names(self, first: int, names: Collection[str]) -> int | None:
+        """The row that has more than half of the expected names, if there is one."""
+        keys = set(map(key, names))
+        numeric = set(filter(numbers.looks_like, keys))
+        if numeric and keys <= set(map(key, self.rows[first])):
+            return first
+        keys -= numeric  # rows of data can have some of these too
+        if not keys:
+            return None
+        matches = [len(keys & set(map(key, row))) for row in self.rows[: first + _HEADER_DISTANCE]]
+        if max(matches) > len(keys) / 2:
+            return matches.index(max(matches))
+        return None
+
+    def _header_above_values(self, first: int) -> int | None:
+        """The row with the most texts in typed columns, unless data come before it."""
+        start = max(0, first - 1)  # the header can look like a comment
+        end = min(len(self.rows), first + _HEADER_DISTANCE)
+        candidates = [at for at in range(start, end) if self._can_be_header(at)]
+        if not candidates:
+            return None
+        best = max(candidates, key=lambda at: (self._texts(at), not is_comment(self.rows[at]), self._variety(at)))
+        if any(map(self._looks_like_data, range(first, best))):
+            return None
+        return best
+
+    def _can_be_header(self, at: int) -> bool:
+        row = self.rows[at]
+        if self._texts(at) <= self._count(row, "value"):
+            return False
+        cells = row[1:] if row[0] == "#" else row
+        if is_comment(row) and len(cells) != self.width:
+            return False
+        recurs = self._recurs(row)
+        if recurs and all(recurs.values()):
+            return False
+        return self._variety(at) > self.used / 2
+
+    def _looks_like_data(self, at: int) -> bool:
+        row = self.rows[at]
+        if self._texts(at) or self._is_title(row):
+            return False
+        return sum(map(bool, row)) >= min(self.used, _MIN_DATA_CELLS)
 
     def _is_header(self, at: int, expected: Expected) -> bool:
-        """For a first row that doesn't have texts above most columns of numbers."""
+        """Decide on a first row that doesn't have texts in most typed columns. Raises Unreadable if it is ambiguous."""
         row = self.rows[at]
         if len(row) != self.width:
             return any(_kind(cell) == "text" for cell in row)
         if expected.numbers and all(_kind(cell) == "text" and cell.lower() not in ("true", "false") for cell in row):
             return True
         if expected.bare:
-            return len(row) > 3 and row == list(map(str, range(len(row)))) and self._numbers_are_names(row)
+            counts_columns = row == list(map(str, range(len(row))))
+            return counts_columns and len(row) >= _MIN_BARE_HEADER and self._numbers_are_names(at)
+        return self._stands_out(at)
+
+    def _stands_out(self, at: int) -> bool:
+        """Whether a row differs from the others as a header does. Raises Unreadable if it differs only a little."""
+        row = self.rows[at]
         recurs = self._recurs(row)
-        if recurs and sum(recurs.values()) * 2 >= len(recurs):
+        if recurs and sum(recurs.values()) >= len(recurs) / 2:
             return False
         if not self.typed:
-            return len(set(row)) * 2 > self.used and not any(re.search(r"\w@\w+\.|\d-\d+-\d", cell) for cell in row)
-        if self._numbers_are_names(row):
+            return len(set(row)) > self.used / 2 and not any(map(_EMAIL_OR_ID.search, row))
+        if self._numbers_are_names(at):
             return True
-        is_foreign = recurs and not any(recurs.values())
-        if self._texts(at) or (is_foreign and all(self._singles(column) == 1 for column in recurs)):
+        is_only_exception = self._has_only_new_categories(row) and all(self._singles(one) == 1 for one in recurs)
+        if self._texts(at) or is_only_exception:
             raise Unreadable(f"{self.file}, line {self.lines[at]} can be a header or a row. Choose with {_ADVICE}")
         return False
 
-    def _numbers_are_names(self, row: list[str]) -> bool:
-        """Whether a row counts the columns, as pandas does, or has years or wavelengths in ascending order."""
-        plain = re.compile(r"-?\d+\.?\d*")
-        own = {at: float(cell) for at, cell in enumerate(row) if plain.fullmatch(cell)}
-        values, others = list(own.values()), [one for one in self.full if one is not row]
-        if len(own) < 2 or not others or values != sorted(set(values)):
+    def _numbers_are_names(self, at: int) -> bool:
+        row = self.rows[at]
+        others = [other for other in self.full if other is not row]
+        has_names = self._texts(at) > 0 or self._has_only_new_categories(row)
+        return numeric_header.is_header(row, others, self.examined, has_names=has_names)
+
+    def _omits_row_numbers(self, names: list[str], below: list[list[str]]) -> bool:
+        """Whether the rows start with the numbers 1, 2, 3, … and the header has no name for them, as R writes it."""
+        if len(names) != self.width - 1 or len(below) < _MIN_R_ROWS:
             return False
-        start = int(values[0] == 1 and len(row) > 3)
-        counts = [row[at] for at in own] == [str(start + at) for at in range(len(own))]
-        strange = []
-        for at in own.keys() & self.examined:
-            cells = [one[at] for one in others if one[at]]
-            below = [float(cell) for cell in cells if plain.fullmatch(cell)] or [own[at]]
-            margin = 0 if counts and len(own) > 2 else max(below) - min(below)
-            is_outside = len(below) >= 10 and not min(below) - margin <= own[at] <= max(below) + margin
-            strange.append(is_outside or (counts and sum(map(str.isdecimal, cells)) * 4 < len(cells)))
-        if not counts and len(own) > 2 and values[0] > 1800 and values == [values[0] + n for n in range(len(own))]:
-            return True
-        has_names = any(_kind(row[at]) == "text" for at in self.typed) or not any(self._recurs(row).values() or [True])
-        return (counts and (any(strange) or has_names)) or (len(strange) > 1 and all(strange))
+        if not any(row[-1] for row in below):  # the further cell comes from a separator at the end of each line
+            return False
+        are_numbered = all(row[0] == str(number) for number, row in enumerate(below, 1))
+        return are_numbered and not names[0].lower().endswith("id")
 
     def _texts(self, at: int) -> int:
-        """The number of texts that a row has in columns of numbers and dates."""
-        row = self.rows[at]
-        return sum(_kind(row[column]) == "text" for column in self.typed if column < len(row))
+        """The number of texts that a row has in typed columns."""
+        return self._count(self.rows[at], "text")
+
+    def _count(self, row: list[str], kind: Literal["value", "text"]) -> int:
+        return sum(_kind(row[column]) == kind for column in self.typed if column < len(row))
 
     def _variety(self, at: int) -> int:
-        return len({cell for cell in self.rows[at] if cell}) + (not self.rows[at][0])
-
-    def _filled(self, row: list[str]) -> int:
-        return sum(map(bool, row))
+        """The number of different names in a row. An empty first cell counts, because a saved index has no name."""
+        first, *rest = self.rows[at]
+        return len({first, *filter(None, rest)})
 
     def _recurs(self, row: list[str]) -> dict[int, bool]:
         """For each column of categories, whether other rows have this row's text. A repeated header doesn't count."""
         copies = self.full.count(row)
-        return {at: counts[row[at]] > copies for at, counts in self._categories.items() if at < len(row) and row[at]}
+        filled = [column for column in self._categories if column < len(row) and row[column]]
+        return {column: self._categories[column][row[column]] > copies for column in filled}
+
+    def _has_only_new_categories(self, row: list[str]) -> bool:
+        """Whether a row has texts in columns of categories, and no other row has any of them."""
+        recurs = self._recurs(row)
+        return bool(recurs) and not any(recurs.values())
 
     def _singles(self, column: int) -> int:
+        """The number of texts that occur only once in a column of categories."""
         return sum(times == 1 for times in self._categories[column].values())
 
     @cached_property
     def _categories(self) -> dict[int, Counter[str]]:
-        counts = {at: Counter(row[at] for row in self.full) for at in self.examined if at not in self.typed}
-        return {at: found for at, found in counts.items() if len(found) * 2 <= len(self.full)}
+        """The counts of the texts in each column of categories. Its texts occur at least twice on average."""
+        untyped = [column for column in self.examined if column not in self.typed]
+        counts = {column: Counter(row[column] for row in self.full) for column in untyped}
+        return {column: found for column, found in counts.items() if len(found) <= len(self.full) / 2}

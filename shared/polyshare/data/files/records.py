@@ -16,9 +16,12 @@ from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Cells, Table, as_text, check_size
 
+_BATCH = 2000  # JSON rows that are converted at once
+_RARE_SHARE = 0.5  # a field is rare if a smaller share of the rows has a value for it
+
 
 def of_parquet(file: str, data: Bytes, report: Report, most: int | None) -> Table:
-    import pyarrow.parquet
+    import pyarrow.parquet  # late: it is slow to import, and only this format needs it
 
     parquet = pyarrow.parquet.ParquetFile(pa.BufferReader(pa.py_buffer(data)))
     about = parquet.metadata
@@ -62,16 +65,19 @@ def of_frame(file: str, frame: Any, report: Report) -> Table:
 
 
 def parse(file: str, text: str | bytes, line: int = 1) -> Any:
+    """Parse a whole JSON document, given as bytes, or the one `line` of JSON Lines, given as a string."""
     try:
         return json.loads(text)
     except json.JSONDecodeError as error:
-        line += error.lineno - 1 if isinstance(text, bytes) else 0
+        if isinstance(text, bytes):
+            line += error.lineno - 1
         raise Unreadable(
             f"{file} can't be read: line {line}, column {error.colno} is not JSON ({error.msg})"
         ) from error
 
 
 def has_lines(text: Any) -> bool:
+    """Whether a text is JSON Lines: its first line is a whole document, and more lines follow."""
     first, *rest = bytes(text[: delimited.MAX_LINE]).strip().replace(b"\r", b"\n", 1).split(b"\n", 1)
     try:
         return bool(rest) and json.loads(first) is not None
@@ -94,14 +100,20 @@ def _rows(document: Any) -> Iterable[Any]:
             raise ValueError("its columns have different lengths")
         return (dict(zip(document, row, strict=True)) for row in zip(*values, strict=True))
     if _is_list_of(values, dict):
-        labels = dict.fromkeys(label for value in values for label in value)
-        has_rows = all(map(str.isdecimal, document)) or len(document) > len(labels) > 1  # tables are long, not wide
-        are_alike = all(value.keys() == values[0].keys() for value in values)
-        if all(map(str.isdecimal, labels)) or (are_alike and not has_rows):
-            return ({name: column.get(label) for name, column in document.items()} for label in labels)
-        if are_alike:
-            return values
+        return _rows_of_objects(document)
     return [document]
+
+
+def _rows_of_objects(document: dict[str, dict[str, Any]]) -> Iterable[Any]:
+    """The rows of an object of objects. The inner objects are columns, or rows, or the nested fields of one row."""
+    objects = list(document.values())
+    inner_keys = dict.fromkeys(key for one in objects for key in one)
+    are_alike = all(one.keys() == objects[0].keys() for one in objects)
+    # Rows are numbered, and most tables have more rows than columns.
+    look_like_rows = all(map(str.isdecimal, document)) or len(document) > len(inner_keys) > 1
+    if all(map(str.isdecimal, inner_keys)) or (are_alike and not look_like_rows):
+        return ({name: column.get(key) for name, column in document.items()} for key in inner_keys)
+    return objects if are_alike else [document]
 
 
 def _is_list_of(value: Any, kind: type) -> bool:
@@ -112,13 +124,13 @@ def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Tabl
     chunks: dict[str, list[Any]] = {}
     nested: set[str] = set()
     lines: list[int] = []
-    names: list[str] = []  # of the longest row: a field that the first rows lack keeps its place
-    while batch := list(itertools.islice(rows, 2000)):
-        for line, row in batch:
-            if not isinstance(row, dict):
-                raise Unreadable(f"{file}, row {line} is not a JSON object with a field for each column")
-        flat = [dict(_fields(row)) for _, row in batch]
-        names = max([names, *map(list, flat)], key=len)
+    first: list[str] = []  # the fields of the first row
+    longest: list[str] = []  # the fields of the longest row
+    while batch := list(itertools.islice(rows, _BATCH)):
+        flat = [_flat(file, line, row) for line, row in batch]
+        if not lines:
+            first = list(flat[0])
+        longest = max([longest, *map(list, flat)], key=len)
         known = dict.fromkeys(itertools.chain(chunks, *flat))
         check_size(file, len(lines) + len(batch), len(known))
         for name in known:
@@ -128,17 +140,39 @@ def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Tabl
             if name not in chunks:
                 chunks[name] = [pa.repeat("", len(lines))]
             chunks[name].append(pa.array(list(map(as_text, values)), pa.string()))
-        if not lines:
-            last = next(reversed(flat[0]), None)
         lines += [line for line, _ in batch]
     if not lines:
         raise Unreadable(f"{file} has no rows")
-    filled = {name: sum(pc.sum(pc.not_equal(one, "")).as_py() or 0 for one in chunks[name]) for name in chunks}
-    after = names[names.index(last) + 1 :] if last in names else []
-    rare = [name for name in chunks if (name in after or name not in names) and filled[name] * 2 < len(lines)]
-    order = dict.fromkeys([*rare, *(name for name in chunks if name not in names), *names])  # the last is the target
-    columns = [(name, None if name in nested else pa.chunked_array(chunks[name])) for name in order]
+    cells = {name: pa.chunked_array(parts) for name, parts in chunks.items()}
+    columns = [(name, None if name in nested else cells[name]) for name in _field_order(cells, first, longest)]
     return _table(file, columns, np.array(lines), report)
+
+
+def _field_order(columns: dict[str, Cells], first: list[str], longest: list[str]) -> list[str]:
+    """The order of the columns, from the fields of the `first` and of the `longest` row.
+
+    The longest row gives the order, so that a field keeps its place even if the first rows lack it. The last column is
+    the default target. Therefore fields that this row lacks go to the front, and so do rare fields at its end.
+    """
+    elsewhere = [name for name in columns if name not in longest]
+    trailing = []
+    if first and first[-1] in longest:
+        trailing = longest[longest.index(first[-1]) + 1 :]
+    optional = {*elsewhere, *trailing}
+    rare = [name for name, cells in columns.items() if name in optional and _is_rare(cells)]
+    return list(dict.fromkeys([*rare, *elsewhere, *longest]))
+
+
+def _is_rare(cells: Cells) -> bool:
+    filled: int = pc.sum(pc.not_equal(cells, "")).as_py()
+    return filled < _RARE_SHARE * len(cells)
+
+
+def _flat(file: str, line: int, row: Any) -> dict[str, Any]:
+    """The fields of a row. Nested fields get names such as address.town."""
+    if not isinstance(row, dict):
+        raise Unreadable(f"{file}, row {line} is not a JSON object with a field for each column")
+    return dict(_fields(row))
 
 
 def _fields(row: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:

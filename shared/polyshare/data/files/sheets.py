@@ -17,6 +17,8 @@ from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
 from polyshare.data.table import Row, Table, as_text
 
+_SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
+
 
 def read(
     file: str, data: Bytes, options: Options, report: Report, expected: header.Expected, most: int | None
@@ -34,15 +36,13 @@ def read(
 
 
 def _choose(file: str, sheets: list[Any], stated: str | None, report: Report) -> tuple[Any, int]:
-    """The sheet with the table, and its width. Hidden sheets and short notes don't compete with it."""
+    """The sheet with the table, and its width. `stated` is the parameter `sheet`."""
     heads = {sheet: head for sheet in sheets if (head := list(itertools.islice(_rows(sheet), header.ROWS)))}
     if not heads:
         raise Unreadable(f"{file} is empty")
     found = [sheet for sheet in heads if stated and sheet.title.strip().casefold() == stated.strip().casefold()]
     if not found and (stated is None or len(heads) == 1):
-        visible = [sheet for sheet in heads if sheet.sheet_state == "visible"] or list(heads)
-        sizes = {sheet: sum(sum(map(bool, cells)) > 1 for _, cells in heads[sheet]) for sheet in visible}
-        found = [sheet for sheet in visible if sizes[sheet] * 5 >= max(sizes.values())]
+        found = _with_tables(heads)
     if len(found) != 1:
         titles = listed(repr(sheet.title) for sheet in heads)
         raise Unreadable(f"{file} has the sheets {titles}: choose one with --param sheet=NAME")
@@ -50,6 +50,13 @@ def _choose(file: str, sheets: list[Any], stated: str | None, report: Report) ->
         others = listed(repr(sheet.title) for sheet in heads if sheet is not found[0])
         report.add("unused", f"sheet {others} of {file} (--param sheet=NAME)")
     return found[0], max(len(cells) for _, cells in heads[found[0]])
+
+
+def _with_tables(heads: dict[Any, list[Row]]) -> list[Any]:
+    """The sheets that are neither hidden nor short notes, judged by their first rows."""
+    visible = [sheet for sheet in heads if sheet.sheet_state == "visible"] or list(heads)
+    sizes = {sheet: sum(sum(map(bool, cells)) > 1 for _, cells in heads[sheet]) for sheet in visible}
+    return [sheet for sheet in visible if sizes[sheet] * _SIZE_RATIO >= max(sizes.values())]
 
 
 def _rows(sheet: Any) -> Iterator[Row]:
