@@ -1,4 +1,4 @@
-"""What the names of a dataset's files say: which have data, and for training, validation or test."""
+"""Decides from the names of a dataset's files which of them have data, and to which split each belongs."""
 
 from __future__ import annotations
 
@@ -12,12 +12,13 @@ from polyshare.data.report import Report, Unreadable, listed
 
 IMAGES = (".jpg", ".jpeg", ".png")
 ARRAYS = (".npz", ".npy")
-# The later a group, the more often its files are something else than the data.
+# The later a group, the more often its files are not data.
 TABLES = (
     (".csv",),
     (".tsv", ".tab", ".psv", ".parquet", ".pq", ".jsonl", ".ndjson", ".xlsx", ".xlsm", ".data", ".train", ".test"),
     (".json", ".txt", ".dat"),
 )
+DOUBTFUL_RANK = len(TABLES) - 1  # the last group
 FORMATS = "CSV and other delimited text, Parquet, JSON, JSON Lines and xlsx, also in gzip or zip; .npz with X and y"
 _SPLITS = {
     word: split
@@ -51,33 +52,17 @@ def chosen(sources: Sequence[Source], options: Options) -> list[Source]:
         if not matches:
             raise Unreadable(f"files={pattern} matches none of {listed(one.name for one in sources)}")
         found |= matches
-    return [one for one in sources if not options.files or one in found or one.folders[:1] == ("test",)]
+    return [one for one in sources if not options.files or one in found or _in_test_channel(one)]
 
 
 def tables(sources: Sequence[Source], report: Report, *, stated: bool = False) -> Splits:
     """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
     found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
-    found = [one for one in found if stated or not _ABOUT.fullmatch(one.stem)] or found
-    first: dict[tuple[str | None, ...], Source] = {}
-    for one in sorted(found, key=lambda one: (rank(one), one.member is not None)):
-        place = [folder for folder in one.folders if folder.lower() != one.stem]
-        original = first.setdefault((split_of(one), *place, one.stem), one)
-        if original is not one and not stated:
-            report.add("unused", f"{one.name} is taken for a copy of {original.name} (--param files=…)")
-            found.remove(one)
-    named = {split_of(one) for one in found}
-    if {"train", "test"} <= named and not stated:  # the others are further tables, or all rows together
-        has_channel = any(one.folders[:1] == ("test",) for one in found)
-        found = [one for one in found if has_channel or split_of(one)]
-    stems = tuple(one.stem for one in found if split_of(one) is None)
-
-    def is_meant(one: Source) -> bool:
-        """blood_test_2023.csv beside clinic.csv is no test set, but cars_test.csv beside cars.csv is."""
-        starts = (re.split(r"[\W_\d]", name.lower())[0] for name in (*one.folders, one.stem))
-        return "train" in named or one.stem.startswith(stems) or any(word in _SPLITS for word in starts)
-
-    return _grouped([(split_of(one) if is_meant(one) else None, one) for one in found])
+    if not stated:
+        found = [one for one in found if not _ABOUT.fullmatch(one.stem)] or found
+        found = _without_extras(_without_copies(found, report))
+    return _grouped(_with_splits(found))
 
 
 def samples(sources: Sequence[Source], suffixes: Sequence[str]) -> Splits:
@@ -106,11 +91,51 @@ def _split(names: Sequence[str]) -> str | None:
     return None
 
 
+def _in_test_channel(source: Source) -> bool:
+    return source.folders[:1] == ("test",)
+
+
+def _without_copies(sources: list[Source], report: Report) -> list[Source]:
+    """Keep one of the files that differ only in format, such as a.csv and a.parquet: that of the best rank."""
+    kept = list(sources)
+    originals: dict[tuple[str | None, ...], Source] = {}
+    for one in sorted(sources, key=lambda one: (rank(one), one.member is not None)):
+        place = [folder for folder in one.folders if folder.lower() != one.stem]
+        original = originals.setdefault((split_of(one), *place, one.stem), one)
+        if original is not one:
+            report.add("unused", f"{one.name} is taken for a copy of {original.name} (--param files=…)")
+            kept.remove(one)
+    return kept
+
+
+def _without_extras(sources: list[Source]) -> list[Source]:
+    """Beside files named train and test, leave out those of no split: they are other tables, or all rows together."""
+    has_both = {"train", "test"} <= set(map(split_of, sources))
+    if has_both and not any(map(_in_test_channel, sources)):
+        return [one for one in sources if split_of(one)]
+    return sources
+
+
+def _with_splits(sources: list[Source]) -> list[tuple[str | None, Source]]:
+    """Each file with its split. A word such as "test" in a name doesn't always mean a split.
+
+    cars_test.csv beside cars.csv is a test set, but blood_test_2023.csv beside clinic.csv is not.
+    """
+    has_train = "train" in map(split_of, sources)
+    plain_stems = tuple(one.stem for one in sources if split_of(one) is None)
+
+    def means_split(one: Source) -> bool:
+        first_words = (re.split(r"[\W_\d]", name.lower())[0] for name in (*one.folders, one.stem))
+        return has_train or one.stem.startswith(plain_stems) or any(word in _SPLITS for word in first_words)
+
+    return [(split_of(one) if means_split(one) else None, one) for one in sources]
+
+
 def _grouped(files: list[tuple[str | None, Source]]) -> Splits:
     found: Splits = {}
     has_training = any(split in (None, "train") for split, _ in files)
     for split, one in files:
-        if not has_training and one.folders[:1] != ("test",):  # there is nothing else to train on
+        if not has_training and not _in_test_channel(one):  # there is nothing else to train on
             split = "train"
         found.setdefault(split or "train", []).append(one)
     return found

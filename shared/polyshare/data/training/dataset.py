@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +14,7 @@ import pyarrow as pa
 from polyshare.data import layout
 from polyshare.data.encoding import Encoding
 from polyshare.data.files import sources
+from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, counted, listed
 from polyshare.data.training import inference, samples, target
@@ -21,6 +22,8 @@ from polyshare.data.training.inference import joined
 from polyshare.data.training.tables import Tables
 
 SPLITS = ("train", "validation", "test")
+_MANY_CLASSES = 10  # more whole numbers than this may be a quantity
+_MAX_UNKNOWN_LABELS = 0.1  # the share of validation or test rows whose label no training row has
 
 
 @dataclass(frozen=True)
@@ -41,94 +44,116 @@ class Encoded:
     rules: dict[str, Any]
 
 
+@dataclass
+class _Parts:
+    """The files of one split, and the pieces of its X and y in the same order."""
+
+    files: list[str] = field(default_factory=list)
+    x: list[np.ndarray] = field(default_factory=list)
+    y: list[np.ndarray] = field(default_factory=list)
+
+    @property
+    def rows(self) -> int:
+        return sum(map(len, self.y))
+
+
 class Dataset:
     """The data in the folders train, validation and test of `channels`. Raises Unreadable.
 
     `parameters` are those of `Options`; `images` says whether the trainer takes images.
+
+    Reading has two steps. The constructor reads the files and their labels, so that the trainer can choose its task by
+    `has_classes`. `encode` then makes the features, and checks the splits against each other.
     """
 
     def __init__(self, channels: Path, parameters: Mapping[str, str], *, images: bool = False) -> None:
         self._parameters = dict(parameters)
-        self.report = report = Report()
+        self.report = Report()
+        self._parts = {split: _Parts() for split in SPLITS}
         options = Options.of(parameters)
-        folders = [split for split in SPLITS if (channels / split).is_dir()]
-        everything = [one for split in folders for one in sources.find(channels / split, split.removeprefix("train"))]
+        everything = _files_in(channels)
         chosen = layout.chosen(everything, options)
-        single = samples.find(chosen, options, images=images)
-        self.has_images = any(files[0].suffix in layout.IMAGES for files in single.values())
-        taken = {one for files in single.values() for one in files}
-        rest = [one for one in chosen if one not in taken and not self.has_images]
-        if single or any(one.suffix == ".npz" for one in rest):
-            rest = [one for one in rest if one.suffix in (".csv", ".npz")]
-        splits = layout.tables(rest, report, stated=bool(options.files))
-        self._x: dict[str, list[np.ndarray]] = {split: [] for split in SPLITS}
-        self._y: dict[str, list[np.ndarray]] = {split: [] for split in SPLITS}
-        self._files: dict[str, list[str]] = {split: [] for split in SPLITS}
+
+        sample_files = samples.find(chosen, options, images=images)
+        self.has_images = any(files[0].suffix in layout.IMAGES for files in sample_files.values())
+        other_files = [] if self.has_images else _beside_samples(chosen, sample_files)
+        splits = layout.tables(other_files, self.report, stated=bool(options.files))
+        array_files, table_files = _arrays_and_tables(splits)
         for split in SPLITS:
-            arrays = [one for one in splits.get(split, []) if one.suffix == ".npz"]
-            splits[split] = [one for one in splits.get(split, []) if one.suffix != ".npz"]
-            for source, x, y in samples.read([*arrays, *single.get(split, [])], options, report):
-                self._x[split].append(x)
-                self._y[split].append(y)
-                self._files[split].append(source.name)
-        self._tables = Tables(splits, everything, options, report) if splits["train"] else None
-        if self._tables is not None:
-            for split, tables in self._tables.tables.items():
-                self._y[split] += self._tables.labels[split]
-                self._files[split] += [table.file for table in tables]
-        if not self._y["train"]:
-            raise Unreadable(
-                f"there are no training data among {listed(one.name for one in chosen) or 'the inputs'}. The trainers "
-                f"read {layout.FORMATS}; and folders <class>/<file> of .npy, .csv or, with uv:torch, JPEG and PNG. "
-                "Name a table of another suffix with --param files=NAME, or use your own trainer (--source)"
-            )
-        self._origin = "the folder of each file" if single else "y"
-        self._labels = joined([labels for split in SPLITS for labels in self._y[split]])
-        if any(self._x.values()):  # folders can be named by numbers
-            with suppress(ValueError):
-                self._labels = self._labels.astype(np.float64)
-        self._ends = np.cumsum([sum(map(len, self._y[split])) for split in SPLITS])
-        self.has_classes = self.has_images or target.has_classes(self._labels[: self._ends[0]])
+            self._add_arrays(split, [*array_files[split], *sample_files.get(split, [])], options)
+        self._tables: Tables | None = None
+        if table_files["train"]:
+            self._tables = Tables(table_files, everything, options, self.report)
+            self._add_labels(self._tables)
+        if not self._parts["train"].y:
+            raise _no_training_data(chosen)
+
+        self._label_origin = "the folder of each file" if sample_files else "y"
+        self._labels = self._all_labels()
+        self.has_classes = self.has_images or target.has_classes(self._labels[: self._parts["train"].rows])
         self._report_files([one.name for one in everything])
 
     def encode(self, *, classifies: bool, fill: bool, like: Encoding | None = None) -> Encoded:
-        """Make the rows, once. `fill` replaces missing numbers by the column's median; `like` is an encoding to use."""
+        """Make the rows; call it only once. `fill` replaces missing numbers by the column's median.
+
+        `like` is the encoding of a base model, which is used instead of an inferred one.
+        """
         rules = self._encode_tables(fill=fill, like=like)
         pa.default_memory_pool().release_unused()
-        shapes = sorted({x.shape[1:] for parts in self._x.values() for x in parts})
-        if len(shapes) > 1:
-            raise Unreadable(
-                f"the files have different numbers of features: {listed(shape[0] for shape in shapes)}. If they are "
-                "tables and not one sample each, use --param target=COLUMN"
-            )
+        shape = self._row_shape()
         if not rules:
-            self.report.add(
-                "features", " × ".join(map(str, shapes[0])) + (" pixels" if self.has_images else " numbers")
-            )
-        labels = np.split(target.typed(self._labels, classifies=classifies), self._ends[:-1])
-        rows = {split: Rows(joined(self._x.pop(split)), y) for split, y in zip(SPLITS, labels, strict=True) if len(y)}
-        classes = np.unique(rows["train"].y) if classifies else None
-        task = "regression" if classes is None else f"classification with {len(classes):,} classes"
+            unit = "pixels" if self.has_images else "numbers"
+            self.report.add("features", f"{' × '.join(map(str, shape))} {unit}")
+        rows = self._take_rows(classifies=classifies)
         self.report.add("rows", ", ".join(f"{len(one.y):,} {split}" for split, one in rows.items()))
-        self.report.add("target", f"{self._origin}; {task}")
-        if classes is not None and len(classes) < 2:
-            raise Unreadable(
-                f"all rows have the same label in {self._origin}: a classifier needs two or more (--param target=…)"
-            )
-        if classes is not None and classes.dtype.kind == "i" and len(classes) > 10:
-            self.report.notice("each whole number is a class. For a quantity, choose a regressor (--param estimator=…)")
-        for split in [split for split in rows if split != "train"]:
-            self._compare(split, rows[split], rows["train"], classes)
-        return Encoded(rows["train"], rows.get("validation"), rows.get("test"), rules)
+        training = rows.pop("train")
+        classes = np.unique(training.y) if classifies else None
+        self._check_task(classes)
+        for split, held_out in rows.items():
+            if classes is not None:
+                self._check_labels(split, held_out, classes)
+            self._check_overlap(split, held_out, training)
+        return Encoded(training, rows.get("validation"), rows.get("test"), rules)
+
+    def _add_arrays(self, split: str, files: Sequence[Source], options: Options) -> None:
+        parts = self._parts[split]
+        for source, x, y in samples.read(files, options, self.report):
+            parts.files.append(source.name)
+            parts.x.append(x)
+            parts.y.append(y)
+
+    def _add_labels(self, tables: Tables) -> None:
+        """Add the files and labels of the tables. Their X follows in `_encode_tables`."""
+        for split, found in tables.tables.items():
+            self._parts[split].files += [table.file for table in found]
+            self._parts[split].y += tables.labels[split]
+
+    def _all_labels(self) -> np.ndarray:
+        """The labels of all splits in one array, so that they get the same type."""
+        labels = joined([y for parts in self._parts.values() for y in parts.y])
+        if any(parts.x for parts in self._parts.values()):  # the folders of samples can be named by numbers
+            with suppress(ValueError):
+                return labels.astype(np.float64)
+        return labels
+
+    def _report_files(self, names: list[str]) -> None:
+        shown = (f"{split}: {listed(parts.files, 4)}" for split, parts in self._parts.items() if parts.files)
+        self.report.add("files", "; ".join(shown))
+        explained = [text for topic, text in self.report.lines if topic == "unused"]
+        used = {name for parts in self._parts.values() for name in parts.files}
+        unused = [name for name in names if name not in used and not any(t.startswith(f"{name} ") for t in explained)]
+        if unused:
+            self.report.add("unused", listed(unused))
 
     def _encode_tables(self, *, fill: bool, like: Encoding | None) -> dict[str, Any]:
+        """Add the X of the tables, and return the rules for reading further rows. Without tables there are no rules."""
         tables, self._tables = self._tables, None  # the cells take more memory than X
         if tables is None:
             return {}
         used, rows = tables.encode(fill=fill, like=like)
         for split, x in rows.items():
-            self._x[split].append(x)
-        self._origin = f"{tables.target.name!r}, {tables.reason}"
+            self._parts[split].x.append(x)
+        self._label_origin = f"{tables.target.name!r}, {tables.reason}"
         self.report.add("features", inference.describe(used))
         reading = {
             "columns": tables.columns,
@@ -138,31 +163,98 @@ class Dataset:
         }
         return {"encoding": used, "target": tables.target.name, "reading": reading}
 
-    def _report_files(self, names: list[str]) -> None:
-        shown = (f"{split}: {listed(files, 4)}" for split, files in self._files.items() if files)
-        self.report.add("files", "; ".join(shown))
-        explained = [text for topic, text in self.report.lines if topic == "unused"]
-        used = {name for files in self._files.values() for name in files}
-        unused = [name for name in names if name not in used and not any(t.startswith(f"{name} ") for t in explained)]
-        if unused:
-            self.report.add("unused", listed(unused))
-
-    def _compare(self, split: str, rows: Rows, training: Rows, classes: np.ndarray | None) -> None:
-        """Find what makes the score on these rows misleading."""
-        if classes is not None and len(unknown := rows.y[~np.isin(rows.y, classes)]):
-            problem = (
-                f"{counted(len(unknown), f'{split} row')} of {len(rows.y):,} with a label that no training row has"
+    def _row_shape(self) -> tuple[int, ...]:
+        """The shape of one row of X, which must be the same in all files."""
+        shapes: list[tuple[int, ...]] = sorted({x.shape[1:] for parts in self._parts.values() for x in parts.x})
+        if len(shapes) > 1:
+            raise Unreadable(
+                f"the files have different numbers of features: {listed(shape[0] for shape in shapes)}. If they are "
+                "tables and not one sample each, use --param target=COLUMN"
             )
-            if len(unknown) > max(1, len(rows.y) / 10):
-                raise Unreadable(
-                    f"{listed(self._files[split], 3)}: {problem}, such as {unknown[0].item()!r}; the classes are "
-                    f"{listed(map(repr, classes.tolist()))}. Correct the labels, or train without this file"
-                )
-            self.report.warn(f"{problem}: counted as wrong")
+        return shapes[0]
+
+    def _take_rows(self, *, classifies: bool) -> dict[str, Rows]:
+        """Join the pieces of each split that has rows."""
+        labels = target.typed(self._labels, classifies=classifies)
+        rows, start = {}, 0
+        for split, parts in self._parts.items():
+            if parts.rows:
+                rows[split] = Rows(joined(parts.x), labels[start : start + parts.rows])
+                start += parts.rows
+                parts.x.clear()  # so that X is not in memory twice
+        return rows
+
+    def _check_task(self, classes: np.ndarray | None) -> None:
+        """Report the target and the task, and refuse a classification with one class."""
+        if classes is None:
+            self.report.add("target", f"{self._label_origin}; regression")
+            return
+        self.report.add("target", f"{self._label_origin}; classification with {len(classes):,} classes")
+        if len(classes) < 2:
+            raise Unreadable(
+                f"all rows have the same label in {self._label_origin}: "
+                "a classifier needs two or more (--param target=…)"
+            )
+        if classes.dtype.kind == "i" and len(classes) > _MANY_CLASSES:
+            self.report.notice("each whole number is a class. For a quantity, choose a regressor (--param estimator=…)")
+
+    def _check_labels(self, split: str, rows: Rows, classes: np.ndarray) -> None:
+        """Warn of a few labels that no training row has, and refuse many."""
+        unknown = rows.y[~np.isin(rows.y, classes)]
+        if not len(unknown):
+            return
+        problem = f"{counted(len(unknown), f'{split} row')} of {len(rows.y):,} with a label that no training row has"
+        if len(unknown) > 1 and len(unknown) / len(rows.y) > _MAX_UNKNOWN_LABELS:
+            raise Unreadable(
+                f"{listed(self._parts[split].files, 3)}: {problem}, such as {unknown[0].item()!r}; the classes are "
+                f"{listed(map(repr, classes.tolist()))}. Correct the labels, or train without this file"
+            )
+        self.report.warn(f"{problem}: counted as wrong")
+
+    def _check_overlap(self, split: str, rows: Rows, training: Rows) -> None:
+        """Warn of rows that are also training rows."""
         if same := int(np.isin(_fingerprints(rows.x), _fingerprints(training.x)).sum()):
             self.report.warn(
                 f"{same:,} of {counted(len(rows.y), f'{split} row')} are also training rows: the score may be too high"
             )
+
+
+def _files_in(channels: Path) -> list[Source]:
+    """The files of all channels. Their names start with the channel's name, except in the channel train."""
+    found = []
+    for split in SPLITS:
+        if (channels / split).is_dir():
+            prefix = "" if split == "train" else split
+            found += sources.find(channels / split, prefix)
+    return found
+
+
+def _beside_samples(files: Sequence[Source], sample_files: layout.Splits) -> list[Source]:
+    """The files that are not samples. Beside samples or arrays, only CSV and .npz files count as data."""
+    taken = {one for found in sample_files.values() for one in found}
+    rest = [one for one in files if one not in taken]
+    if sample_files or any(one.suffix == ".npz" for one in rest):
+        return [one for one in rest if one.suffix in (".csv", ".npz")]
+    return rest
+
+
+def _arrays_and_tables(splits: layout.Splits) -> tuple[layout.Splits, layout.Splits]:
+    """Separate the .npz files from the tables. Both results have every split."""
+    arrays: layout.Splits = {}
+    tables: layout.Splits = {}
+    for split in dict.fromkeys([*splits, *SPLITS]):  # the tables are read, and reported, in the order of `splits`
+        files = splits.get(split, [])
+        arrays[split] = [one for one in files if one.suffix == ".npz"]
+        tables[split] = [one for one in files if one.suffix != ".npz"]
+    return arrays, tables
+
+
+def _no_training_data(files: Sequence[Source]) -> Unreadable:
+    return Unreadable(
+        f"there are no training data among {listed(one.name for one in files) or 'the inputs'}. The trainers "
+        f"read {layout.FORMATS}; and folders <class>/<file> of .npy, .csv or, with uv:torch, JPEG and PNG. "
+        "Name a table of another suffix with --param files=NAME, or use your own trainer (--source)"
+    )
 
 
 def _fingerprints(x: np.ndarray) -> np.ndarray:

@@ -14,13 +14,16 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
 
+_MIN_IMAGES = 20  # fewer images beside a table are illustrations
+
 
 def find(sources: Sequence[Source], options: Options, *, images: bool) -> layout.Splits:
     """The files of one sample each, by split; none if the data are tables. `images`: whether the trainer takes them."""
     pictures = layout.samples(sources, layout.IMAGES)
     classes = _classes(pictures)
-    has_tables = any(layout.rank(one) < 2 or one.suffix in layout.ARRAYS for one in sources)
-    if len(classes) > 1 and (not has_tables or (images and classes.total() >= 20 and options.target is None)):
+    has_tables = any(layout.rank(one) < layout.DOUBTFUL_RANK or one.suffix in layout.ARRAYS for one in sources)
+    prefers_images = images and classes.total() >= _MIN_IMAGES and options.target is None
+    if len(classes) > 1 and (prefers_images or not has_tables):
         if not images:
             raise Unreadable("the data are images: train with --image uv:torch, or with your own code (--source)")
         return pictures
@@ -43,7 +46,7 @@ def read(
             continue
         label = np.array([unicodedata.normalize("NFC", source.folders[-1])])
         if source.suffix in layout.IMAGES:
-            from polyshare.data.files import images
+            from polyshare.data.files import images  # late: only the trainers of images need Pillow
 
             try:
                 yield source, images.read(source, (options.image_size, options.image_size))[np.newaxis], label

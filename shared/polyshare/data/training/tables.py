@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -20,147 +20,218 @@ from polyshare.data.table import Table, key
 from polyshare.data.training import inference
 from polyshare.data.training.target import Target
 
-_TARGETS = ("target", "label", "labels", "class", "outcome")
+_TARGET_NAMES = ("target", "label", "labels", "class", "outcome")
+_MIN_SUMMED = 11  # values in a column, with their sum; fewer can add up by chance
+_SUM_TOLERANCE = 1e-6  # relative
+
+
+@dataclass(frozen=True)
+class _File:
+    """A table that was read. A problem in a `required` one is an error; others are left out with a notice."""
+
+    table: Table
+    required: bool
 
 
 class Tables:
-    """`tables` and `labels` have the labelled rows of each file, by split."""
+    """Reads the tables of all splits and chooses the target. Raises Unreadable.
+
+    The training tables define `columns`, `has_header` and `decimal`. `reason` says why the target is that column.
+    By split, `tables` has the labelled rows of each file, and `labels` has their labels in the same order.
+    """
 
     def __init__(self, splits: layout.Splits, everything: Sequence[Source], options: Options, report: Report) -> None:
         self.options, self.report = options, report
-        self._best = min(map(layout.rank, splits["train"]))
-        named = [options.target] if options.target and not options.target.isdecimal() else []
-        training = self._same_columns(self._read(splits["train"], Expected(named)))
+        self.tables: dict[str, list[Table]] = {}
+        self.labels: dict[str, list[np.ndarray]] = {}
+        self._best_rank = min(map(layout.rank, splits["train"]))
+
+        training = self._read_training(splits["train"])
         first = training[0]
         self.columns, self.has_header = list(first.columns), first.has_header
-        if len(self.columns) == 1:
-            raise Unreadable(f"{first.file} has only one column: name its separator with --param separator=…")
-        expected = Expected(self.columns) if self.has_header else Expected(bare=True)
-        self.decimal = options.decimal or ("," if numbers.decimal_mark(first) == "," else None)
-        for name in (*options.drop, *options.numbers, *options.categories):
-            first.need(name)
-        dropped = set(map(first.need, options.drop))
-        usable = [name for name in self.columns if name not in dropped]
+        self.decimal = options.decimal
+        if not self.decimal and numbers.decimal_mark(first) == ",":
+            self.decimal = ","
         self.options = replace(options, trained_decimal=self.decimal)
-        others = {split: self._read(files, expected) for split, files in splits.items() if split != "train"}
-        tests = [table for _, table in others.get("test", [])]
-        name, self.reason = self._target(first, usable, tests, everything)
+        dropped = self._dropped_columns(first)
+        usable = [name for name in self.columns if name not in dropped]
+        held_out = {split: self._read_held_out(files) for split, files in splits.items() if split != "train"}
+
+        name, self.reason = self._choose_target(first, usable, held_out.get("test", []), everything)
         self.target = Target.infer(training, name, self.options, report)
         self._features = [one for one in usable if one != name]
         if dropped:
             report.add("left out", f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
-        self.tables: dict[str, list[Table]] = {}
-        self.labels: dict[str, list[np.ndarray]] = {}
+
         for table in training:
             self._add("train", table)
-        unlabelled = [one for one in self.columns if one != name]
-        for split, tables in others.items():
-            for _, table in tables:
-                self._add(split, encoding.by_position(table, [self.columns, unlabelled], report))
+        for split, tables in held_out.items():
+            for table in tables:
+                self._add(split, self._with_training_names(table))
 
     def encode(self, *, fill: bool, like: Encoding | None) -> tuple[Encoding, dict[str, np.ndarray]]:
-        """The encoding, inferred unless `like` is one, and X by split."""
-        rows, used = {}, like
-        if not used:
-            training = self.tables["train"]
-            used, rows["train"] = inference.infer(training, self._features, self.options, self.report, fill=fill)
-        elif ignored := set(self._features) - set(map(self.tables["train"][0].find, encoding.columns_of(used))):
-            self.report.add("left out", f"column {listed(map(repr, sorted(ignored)))}, which the base model lacks")
+        """The encoding, and X by split. The encoding is `like`, or else it is inferred from the training tables."""
+        x = {}
+        if like:
+            used = like
+            self._report_ignored(like)
+        else:
+            used, x["train"] = inference.infer(
+                self.tables["train"], self._features, self.options, self.report, fill=fill
+            )
         for split, tables in self.tables.items():
-            if split not in rows:
-                for table in tables:
-                    for name in encoding.columns_of(used):
-                        table.need(name, f". Use --param target={name} if that is the target, else drop={name}")
-                rows[split] = inference.joined([encoding.apply(used, one, self.options, self.report) for one in tables])
-            self._check(tables, rows[split], used, finite=fill)
-        return used, rows
+            if split not in x:
+                x[split] = self._apply(used, tables)
+            ends = np.cumsum([len(table) for table in tables])
+            for table, rows in zip(tables, np.split(x[split], ends[:-1]), strict=True):
+                self._check_values(table, rows, used, finite=fill)
+        return used, x
 
-    def _read(self, files: Sequence[Source], expected: Expected) -> list[tuple[bool, Table]]:
-        """Each table, and whether it must be usable. Beside CSV files, a .txt or .json file can be anything."""
+    def _read_training(self, sources: Sequence[Source]) -> list[Table]:
+        """The training tables, all with the same columns in the same order."""
+        target = self.options.target
+        expected = Expected()
+        if target and not target.isdecimal():
+            expected = Expected(names=[target])
+        files = self._read(sources, expected)
+        if target and any(file.table.find(target) for file in files):
+            files = [file for file in files if file.table.find(target) or not file.table.has_header]
+        tables = self._same_columns(files)
+        if len(tables[0].columns) == 1:
+            raise Unreadable(f"{tables[0].file} has only one column: name its separator with --param separator=…")
+        return tables
+
+    def _read_held_out(self, sources: Sequence[Source]) -> list[Table]:
+        """The validation or test tables, which probably have the header of the training tables."""
+        expected = Expected(names=self.columns) if self.has_header else Expected(bare=True)
+        return [file.table for file in self._read(sources, expected)]
+
+    def _read(self, sources: Sequence[Source], expected: Expected) -> list[_File]:
+        """Read the files. Those of a less likely format are optional: beside CSV files, a .txt file can be anything."""
         found = []
-        for source in files:
-            required, own = bool(self.options.files) or layout.rank(source) <= self._best, Report()
+        for source in sources:
+            required = bool(self.options.files) or layout.rank(source) <= self._best_rank
+            notes = Report()  # kept only if the file can be read
             try:
-                found.append((required, formats.read(source, self.options, own, expected)))
+                table = formats.read(source, self.options, notes, expected)
             except Unreadable as error:
                 if required:
                     raise
                 self.report.warn(f"a file is not used: {error}")
             else:
-                self.report.lines |= own.lines
+                found.append(_File(table, required))
+                self.report.lines |= notes.lines
         return found
 
-    def _same_columns(self, files: list[tuple[bool, Table]]) -> list[Table]:
-        """The training tables, with the names and the order of the main one."""
-        if (target := self.options.target) and any(table.find(target) for _, table in files):
-            files = [(required, table) for required, table in files if table.find(target) or not table.has_header]
-        main = max(files, key=lambda file: (file[0], file[1].has_header))[1]
-        names, found = list(main.columns), []
-        for required, table in files:
+    def _same_columns(self, files: list[_File]) -> list[Table]:
+        """The tables with the columns of the main one, which is the first required table, preferably with a header."""
+        main = max(files, key=lambda file: (file.required, file.table.has_header)).table
+        found = []
+        for file in files:
+            table = file.table
             try:
-                table = encoding.by_position(table, [names], self.report)
-                own = encoding.match(table, names)
-                for name in table.columns.keys() - own - table.unnamed:
-                    raise Unreadable(f"{table.file} has a further column {name[:80]!r}")
+                table = encoding.by_position(table, [list(main.columns)], self.report)
+                found.append(_with_columns_of(main, table))
             except Unreadable as error:
-                if required or (len(table.columns) > 1 and len(table) > len(main)):
+                could_be_the_data = len(table.columns) > 1 and len(table) > len(main)
+                if file.required or could_be_the_data:
                     raise Unreadable(
                         f"{table.file} has other columns than {main.file}: {error}. "
                         "Choose the files with --param files=PATTERN"
                     ) from error
                 self.report.add("unused", f"{table.file} has other columns than {main.file}")
-            else:
-                columns = {name: table.columns[one] for name, one in zip(names, own, strict=True)}
-                found.append(replace(table, columns=columns, unnamed=main.unnamed))
         return found
 
-    def _target(
+    def _dropped_columns(self, table: Table) -> set[str]:
+        """The columns of the parameter `drop`. Raises Unreadable if any parameter lists an unknown column."""
+        dropped = set(map(table.need, self.options.drop))
+        for name in (*self.options.numbers, *self.options.categories):
+            table.need(name)
+        return dropped
+
+    def _choose_target(
         self, table: Table, usable: list[str], tests: list[Table], everything: Sequence[Source]
     ) -> tuple[str, str]:
-        """The target, and why it is that column."""
+        """The name of the target, and the reason for the report."""
         if self.options.target is not None:
             return table.need(self.options.target), "as the parameter says"
         for source in everything:
-            if tests and source.stem.endswith("submission"):  # Kaggle's example of an answer
-                with suppress(Unreadable):
-                    answer = formats.read(source, Options(), Report(), most=10)
-                    asked = [name for name in usable if answer.find(name) and not tests[0].find(name)]
-                    if len(asked) == 1:
-                        return asked[0], f"as in {source.name}"
+            if tests and (name := _submission_target(source, usable, tests[0])) is not None:
+                return name, f"as in {source.name}"
         named = [name for name in usable if name not in table.unnamed] or usable
         if not named:
             raise Unreadable(f"the parameter drop leaves no column of {table.file}")
-        likely = [name for name in named if key(name) in _TARGETS]
+        likely = [name for name in named if key(name) in _TARGET_NAMES]
         if likely and named[-1] not in likely:
             self.report.warn(f"the target is the last column, not {likely[0]!r} (--param target={likely[0]})")
         return named[-1], "the last column"
 
+    def _with_training_names(self, table: Table) -> Table:
+        """Name the columns of a table by their position, if it or the training tables have no header."""
+        unlabelled = [name for name in self.columns if name != self.target.name]
+        return encoding.by_position(table, [self.columns, unlabelled], self.report)
+
     def _add(self, split: str, table: Table) -> None:
+        """Add the labelled rows of a table to a split."""
+        labelled, labels = table, np.empty(0)
         if table.find(self.target.name):
             labelled, labels = self.target.read(table, self.options, self.report)
-            if len(labels):
-                self.tables.setdefault(split, []).append(labelled)
-                self.labels.setdefault(split, []).append(labels)
-                if more := table.columns.keys() - set(map(table.find, self.columns)):
-                    extra = listed(map(repr, sorted(more)))
-                    self.report.add("left out", f"column {extra} of {table.file}, which the training data lack")
-                return
-        self.report.add("unused", f"{table.file} has no {self.target.name!r}, so its rows give no {split} score")
+        if not len(labels):
+            self.report.add("unused", f"{table.file} has no {self.target.name!r}, so its rows give no {split} score")
+            return
+        self.tables.setdefault(split, []).append(labelled)
+        self.labels.setdefault(split, []).append(labels)
+        if further := table.columns.keys() - set(map(table.find, self.columns)):
+            names = listed(map(repr, sorted(further)))
+            self.report.add("left out", f"column {names} of {table.file}, which the training data lack")
 
-    def _check(self, tables: list[Table], x: np.ndarray, used: Encoding, *, finite: bool) -> None:
-        """Find infinities, and totals without a name."""
-        for table, rows in zip(tables, np.split(x, np.cumsum([len(one) for one in tables])[:-1]), strict=True):
-            with np.errstate(all="ignore"):
-                sums = rows.sum(axis=0)
-            for at in np.flatnonzero(~np.isfinite(sums)):
-                if (infinite := np.isinf(rows[:, at])).any():
-                    where = table.where(int(np.argmax(infinite)), used[at]["column"])
-                    problem = f"{where} is infinite: correct it, or use --param missing=inf,-inf"
-                    if finite:
-                        raise Unreadable(problem)
-                    self.report.warn(problem)
-            for at in np.flatnonzero(np.isclose(sums, 2 * rows[-1], rtol=1e-6) & (rows[-1] > 0)):
-                if np.count_nonzero(rows[:, at]) > 10 and rows[:, at].min() >= 0:
-                    where = table.where(len(table) - 1, used[at]["column"])
-                    self.report.warn(f"{where} is the sum of the rows above, and is used like them")
-                    break
+    def _report_ignored(self, base: Encoding) -> None:
+        used = set(map(self.tables["train"][0].find, encoding.columns_of(base)))
+        if ignored := set(self._features) - used:
+            self.report.add("left out", f"column {listed(map(repr, sorted(ignored)))}, which the base model lacks")
+
+    def _apply(self, used: Encoding, tables: list[Table]) -> np.ndarray:
+        """The X of these tables, one below the other."""
+        for table in tables:
+            for name in encoding.columns_of(used):
+                table.need(name, f". Use --param target={name} if that is the target, else drop={name}")
+        return inference.joined([encoding.apply(used, table, self.options, self.report) for table in tables])
+
+    def _check_values(self, table: Table, x: np.ndarray, used: Encoding, *, finite: bool) -> None:
+        """Warn of infinities, or refuse them if X must be `finite`. Warn of a last row that is an unlabelled total."""
+        with np.errstate(all="ignore"):
+            sums = x.sum(axis=0)
+        for at in np.flatnonzero(~np.isfinite(sums)):
+            if (infinite := np.isinf(x[:, at])).any():
+                where = table.where(int(np.argmax(infinite)), used[at]["column"])
+                problem = f"{where} is infinite: correct it, or use --param missing=inf,-inf"
+                if finite:
+                    raise Unreadable(problem)
+                self.report.warn(problem)
+        ends_with_total = np.isclose(sums, 2 * x[-1], rtol=_SUM_TOLERANCE) & (x[-1] > 0)
+        for at in np.flatnonzero(ends_with_total):
+            if np.count_nonzero(x[:, at]) >= _MIN_SUMMED and x[:, at].min() >= 0:
+                where = table.where(len(table) - 1, used[at]["column"])
+                self.report.warn(f"{where} is the sum of the rows above, and is used like them")
+                break
+
+
+def _with_columns_of(main: Table, table: Table) -> Table:
+    """A table with the column names and the order of `main`. Raises Unreadable if it has other columns."""
+    own_names = encoding.match(table, list(main.columns))
+    if further := table.columns.keys() - own_names - table.unnamed:
+        raise Unreadable(f"{table.file} has a further column {next(iter(further))[:80]!r}")
+    columns = {name: table.columns[own] for name, own in zip(main.columns, own_names, strict=True)}
+    return replace(table, columns=columns, unnamed=main.unnamed)
+
+
+def _submission_target(source: Source, usable: list[str], test: Table) -> str | None:
+    """If the file is Kaggle's sample submission: its only column that the training data have and `test` lacks."""
+    if not source.stem.endswith("submission"):
+        return None
+    with suppress(Unreadable):
+        submission = formats.read(source, Options(), Report(), most=10)
+        names = [name for name in usable if submission.find(name) and not test.find(name)]
+        if len(names) == 1:
+            return names[0]
+    return None
