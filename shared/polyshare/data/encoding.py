@@ -59,8 +59,12 @@ def apply(
             values = numbers_of(table, name, features[0].get("unit", ""), options, report, known.get(name))
         gaps = np.flatnonzero(np.isnan(values))
         for one, at in zip(features, positions, strict=True):
-            x[:, at] = dates.part(values, one["part"]) if "part" in one else values
-            x[gaps, at] = one.get("missing", 0.0 if "part" in one else np.nan)  # format 2 trained with 0 for no date
+            if "part" in one:
+                x[:, at] = dates.part(values, one["part"])
+                x[gaps, at] = one.get("missing", 0.0)  # format 2 trained with 0 for no date
+            else:
+                x[:, at] = values
+                x[gaps, at] = one.get("missing", np.nan)
         if len(gaps):
             filled = ", filled with the training median" if "missing" in features[0] else ""
             report.notice(f"{counted(len(gaps), 'missing value')}{filled}; first in {table.where(gaps[0], name)}")

@@ -20,6 +20,8 @@ from polyshare.data.table import Table, texts
 
 Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json
 _FREE_SIZE = 224  # pixels, if the model takes images of any size
+_CHANNELS = (1, 3)  # grey and RGB
+_UNIT_RANGE, _BYTE_RANGE = (0, 1), (0, 255)  # the usual ranges of pixels
 
 
 @dataclass(frozen=True)
@@ -81,18 +83,21 @@ class Reader:
 
     def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
         names = encoding.columns_of(self.encoding) or [one["name"] for one in self.inputs]
-        takes_texts = [one["dtype"] for one in self.inputs] == ["string"]
-        expected = Expected(
-            names=names if self.had_header or not self.encoding else (),
-            categories={one["equals"] for one in self.encoding if "equals" in one},
-            bare=not self.had_header if self.encoding else not self.labelled,
-            numbers=not self.encoding and all(one["dtype"] != "string" for one in self.inputs),
-            texts=takes_texts and _width(self.inputs[0]) == 1,
-        )
+        takes_one_text = [one["dtype"] for one in self.inputs] == ["string"] and _width(self.inputs[0]) == 1
+        if self.encoding:
+            expected = Expected(
+                names=names if self.had_header else (),
+                categories={one["equals"] for one in self.encoding if "equals" in one},
+                bare=not self.had_header,
+                texts=takes_one_text,
+            )
+        else:
+            takes_numbers = all(one["dtype"] != "string" for one in self.inputs)
+            expected = Expected(names=names, bare=not self.labelled, numbers=takes_numbers, texts=takes_one_text)
         return formats.read(source, self.options, self.report, expected, most=most, partial=partial)
 
     def named(self, table: Table) -> Table:
-        """The table with the names that the encoding uses, if only the positions of its columns can tell them."""
+        """The table with the encoding's column names. If it or the training had no header, positions decide."""
         used = encoding.columns_of(self.encoding)
         unlabelled = [name for name in self.columns if name != self.target]
         whole = list(self.columns) or [*used, self.target or "target"]
@@ -121,28 +126,40 @@ class Reader:
         return self._by_position(table)
 
     def _by_position(self, table: Table) -> Values:
+        """Give the columns to the inputs in their order."""
         widths = [_width(one) for one in self.inputs]
         wanted = None if None in widths else sum(filter(None, widths))
         table = table.padded(wanted or 0)
-        names = list(table.columns)
-        if len(widths) > 1 and (wanted is None or (table.has_header and not self.labelled)):
-            encoding.match(table, [one["name"] for one in self.inputs])
-        target = table.find(self.target) if self.target and (table.has_header or len(names) != wanted) else None
-        names = [name for name in names if name != target]
-        if len(names) != wanted:
-            names = [name for name in names if name not in table.unnamed]
-        if self.labelled and target is None and len(names) - 1 == wanted:
-            names.pop()
-        if wanted not in (None, len(names)):
-            if len(widths) > 1 or table.has_header or len(table) * len(names) != wanted:
-                raise Unreadable(f"{table.file} has {counted(len(names), 'column')}, but the model takes {wanted}")
-            arrays = self._values(table, [names]).arrays  # one sample spread over lines, such as an image
-            return Values({name: array.reshape(1, -1) for name, array in arrays.items()})
+        needs_names = wanted is None or (table.has_header and not self.labelled)
+        if len(widths) > 1 and needs_names:
+            encoding.match(table, [one["name"] for one in self.inputs])  # raises for a missing column
+        names = self._input_columns(table, wanted)
+        if wanted is not None and wanted != len(names):
+            return self._one_sample(table, names, wanted)
         if table.has_header:
             self._ignore(table, names)
             self.report.notice(f"the model has no names for the columns of {table.file}: they are taken in their order")
         ends = np.cumsum([0, *(width or len(names) for width in widths)])
         return self._values(table, [names[ends[at] : ends[at + 1]] for at in range(len(widths))])
+
+    def _input_columns(self, table: Table, wanted: int | None) -> list[str]:
+        """The columns without the target. Unnamed columns are left out unless they make up the `wanted` number."""
+        target = None
+        if self.target and (table.has_header or len(table.columns) != wanted):
+            target = table.find(self.target)
+        names = [name for name in table.columns if name != target]
+        if len(names) != wanted:
+            names = [name for name in names if name not in table.unnamed]
+        if self.labelled and target is None and len(names) - 1 == wanted:
+            names.pop()
+        return names
+
+    def _one_sample(self, table: Table, names: list[str], wanted: int) -> Values:
+        """Read all lines as one sample, such as an image. Raises Unreadable if they don't have the `wanted` values."""
+        if len(self.inputs) > 1 or table.has_header or len(table) * len(names) != wanted:
+            raise Unreadable(f"{table.file} has {counted(len(names), 'column')}, but the model takes {wanted}")
+        arrays = self._values(table, [names]).arrays
+        return Values({name: array.reshape(1, -1) for name, array in arrays.items()})
 
     def _values(self, table: Table, columns: list[list[str]]) -> Values:
         arrays, origins = {}, {}
@@ -166,18 +183,27 @@ class Reader:
             if records.has_lines(text):
                 return None
             value = records.parse(source.name, bytes(text))
+            if isinstance(value, dict):
+                return self._json_inputs(value)
             if isinstance(value, list) and value and isinstance(value[0], dict):
                 if not all(isinstance(row, dict) and row.keys() == value[0].keys() for row in value):
                     return None
-                value = {name: [row[name] for row in value] for name in value[0]}
-            if not isinstance(value, dict):
-                array = np.array(value)
-                return {"X": array.astype(str).astype(np.float64) if array.dtype == object else array}
-            if not (value.keys() <= {one["name"] for one in self.inputs} or len(value) == len(self.inputs) == 1):
-                return None
-            arrays = {name: np.array(column) for name, column in value.items()}
-            is_column = len(encoding.columns_of(self.encoding)) == 1 and self.inputs[0]["name"] not in value
-            return None if is_column or any(array.dtype == object for array in arrays.values()) else arrays
+                return self._json_inputs({name: [row[name] for row in value] for name in value[0]})
+            array = np.array(value)
+            if array.dtype == object:
+                array = array.astype(str).astype(np.float64)
+            return {"X": array}
+
+    def _json_inputs(self, fields: dict[str, Any]) -> dict[str, np.ndarray] | None:
+        """The fields of a JSON object as arrays; None if they are the columns of a table, and not inputs."""
+        are_inputs = fields.keys() <= {one["name"] for one in self.inputs}
+        if not (are_inputs or len(fields) == len(self.inputs) == 1):
+            return None
+        arrays = {name: np.array(values) for name, values in fields.items()}
+        is_only_column = len(encoding.columns_of(self.encoding)) == 1 and self.inputs[0]["name"] not in fields
+        if is_only_column or any(array.dtype == object for array in arrays.values()):
+            return None
+        return arrays
 
     def _named(self, source: Source, arrays: dict[str, np.ndarray]) -> dict[str, np.ndarray]:
         names = [one["name"] for one in self.inputs]
@@ -191,24 +217,30 @@ class Reader:
         return {self._only(source.name)["name"]: x}
 
     def _image(self, source: Source) -> dict[str, np.ndarray]:
-        from polyshare.data.files import images
+        from polyshare.data.files import images  # late: only the models of images need Pillow
 
         one = self._only(source.name)
         if not takes_images(self.inputs):
             raise Unreadable(f"{source.name} is an image, but the model takes rows of {one['shape'][1:]}")
         shape = [size if isinstance(size, int) else _FREE_SIZE for size in one["shape"][1:]]
-        is_first = shape[0] in (1, 3)
-        channels, height, width = shape if is_first else (shape[2], *shape[:2])
+        channels_first = shape[0] in _CHANNELS
+        if channels_first:
+            channels, height, width = shape
+        else:
+            height, width, channels = shape
         pixels = images.read(source, (height, width), channels)
-        stated = np.array(one.get("range") or ([0, 255] if "int" in one["dtype"] else [0, 1]), np.float32)
+        default = _BYTE_RANGE if "int" in one["dtype"] else _UNIT_RANGE
+        stated = np.array(one.get("range") or default, np.float32)
         low, high = stated.min(), stated.max()
-        if not one.get("range") or (low, high) not in ((0, 1), (0, 255)):
+        if not one.get("range") or (low, high) not in (_UNIT_RANGE, _BYTE_RANGE):
             self.report.warn(
                 f"pixels are scaled to {low:g} to {high:g}, and not normalised by channel: state the input's range in "
                 "the model's signature.json, or pass arrays"
             )
         scaled = low + pixels / (np.float32(255) / (high - low))
-        return {one["name"]: (scaled if is_first else scaled.transpose(1, 2, 0))[np.newaxis]}
+        if not channels_first:
+            scaled = scaled.transpose(1, 2, 0)
+        return {one["name"]: scaled[np.newaxis]}
 
     def _only(self, file: str) -> Input:
         if len(self.inputs) > 1:
@@ -219,7 +251,7 @@ class Reader:
 def takes_images(inputs: Sequence[Input]) -> bool:
     """Whether a model has one input of images, with one or three channels first or last."""
     shape = inputs[0]["shape"] if len(inputs) == 1 else []
-    return len(shape) == 4 and (shape[1] in (1, 3) or shape[3] in (1, 3))
+    return len(shape) == 4 and (shape[1] in _CHANNELS or shape[3] in _CHANNELS)
 
 
 def first_nan(arrays: Iterable[np.ndarray]) -> int | None:

@@ -28,23 +28,27 @@ _CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
 
 def excerpt(path: str, name: str, partial: bool, rules: dict[str, Any] | None) -> dict[str, Any]:
     """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
-    report = Report()
     splits = layout.tables(sources.find(Path(path), name), Report())
     files = splits.get("train") or splits.get("test")
     if not files:
         return {"file": ""}
     source = min(files, key=layout.rank)
     if rules is None:
-        table = formats.read(source, Options(), report, most=header.ROWS, partial=partial)
-        shown = list(table.head(_ROWS).columns.items())[:_COLUMNS]
-        columns = [[text.strip()[:_CELL] for text in (name, *texts(cells).to_pylist())] for name, cells in shown]
-        call = "" if report.lines or source.member else _pandas(source, table)
-        return {
-            "file": source.name,
-            "cells": list(zip(*columns, strict=True)),
-            "notices": report.text(3),
-            "pandas": call,
-        }
+        return _first_cells(source, partial=partial)
+    return _first_inputs(source, rules, partial=partial)
+
+
+def _first_cells(source: sources.Source, *, partial: bool) -> dict[str, Any]:
+    report = Report()
+    table = formats.read(source, Options(), report, most=header.ROWS, partial=partial)
+    shown = list(table.head(_ROWS).columns.items())[:_COLUMNS]
+    columns = [[text.strip()[:_CELL] for text in (name, *texts(cells).to_pylist())] for name, cells in shown]
+    call = "" if report.lines or source.member else _pandas(source, table)
+    return {"file": source.name, "cells": list(zip(*columns, strict=True)), "notices": report.text(3), "pandas": call}
+
+
+def _first_inputs(source: sources.Source, rules: dict[str, Any], *, partial: bool) -> dict[str, Any]:
+    report = Report()
     reader = Reader.of({**rules, "inputs": []}, report, own=not rules.get("example"))
     table = reader.table(source, header.ROWS, partial=partial)
     if not reader.encoding:
