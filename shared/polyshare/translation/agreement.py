@@ -25,6 +25,7 @@ JUDGED = (
     "unknown",
     "searched",
 )  # origins that count for the verdict
+_USUAL = ("test", "random")  # origins whose rows are like those in real use
 MIN_ROWS = 64  # compared rows needed for a certificate
 MAX_ROWS = 1_000_000  # that a sandbox may report: the time of lower_bound grows with them
 CONFIDENCE = 0.95
@@ -115,6 +116,15 @@ class Output(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def is_label(self) -> bool:
         return self.role == "label" or self.dtype == "string"
 
+    @property
+    def has_continuous_scores(self) -> bool:
+        return self.role == "scores" and not self.jumps
+
+    @property
+    def judged_measures(self) -> dict[str, Measures]:
+        """The measures of the origins that count for the verdict."""
+        return {origin: m for origin, m in self.by_origin.items() if origin in self.judged}
+
 
 class Loss(msgspec.Struct, frozen=True):
     """How an output of a reduced model differs from the native one on registered rows."""
@@ -164,43 +174,37 @@ def judge(measured: Measured, most_affected: float) -> tuple[Verdict, list[str]]
     """The verdict, and the reasons for it if the translation does not agree everywhere."""
     reasons = _unanswered(measured)
     excepted: list[str] = []
-    continuous_scores = any(o.role == "scores" and not o.jumps for o in measured.outputs)
+    continuous_scores = any(output.has_continuous_scores for output in measured.outputs)
     for output in measured.outputs:
-        judged = {origin: m for origin, m in output.by_origin.items() if origin in output.judged}
-        rows, outside = sum(m.rows for m in judged.values()), sum(m.rows_outside for m in judged.values())
-        usual = [m for origin, m in judged.items() if origin in ("test", "random")]
-        tied = sum(m.labels_tied for m in usual) if output.is_label else 0
-        if tied > MOST_TIED * sum(m.rows for m in usual):
+        judged = output.judged_measures
+        if tied := _excess_ties(output, judged):
             reasons.append(f"output {output.name!r} differs on {tied} rows where several classes have the same score")
-        if sum(m.shape_differs for m in judged.values()):
+        # Beside continuous scores, a label may differ only where they are tied, and such rows are not outside.
+        may_jump = bool(output.jumps) and not (output.is_label and continuous_scores)
+        if any(m.shape_differs for m in judged.values()):
             reasons.append(f"output {output.name!r} has another shape than {output.method}() gives natively")
-        elif not outside:
+        elif not any(m.rows_outside for m in judged.values()):
             continue
-        elif output.jumps and not (output.is_label and continuous_scores) and _few(judged, most_affected):
-            excepted.append(
-                f"output {output.name!r} differs on {outside} of {rows} rows, where {', '.join(output.jumps)} jumps"
-            )
+        elif may_jump and _few(judged, most_affected):
+            jumps = ", ".join(output.jumps)
+            excepted.append(f"output {output.name!r} differs on {_rows_outside(judged)}, where {jumps} jumps")
         else:
-            worst = max(m.max_absolute for m in judged.values())
-            what = "labels differ" if output.is_label else f"differences reach {worst:.3g}"
-            if nonfinite := sum(m.nonfinite_differs for m in judged.values()):
-                what = f"on {nonfinite}, only one of the two answers is a finite number"
-            reasons.append(f"output {output.name!r} is outside the tolerance on {outside} of {rows} rows: {what}")
-    stability = measured.stability
-    if stability.repeated:
-        reasons.insert(0, f"the model answers {stability.repeated} of {stability.rows} rows differently {REPEATED}")
-    elif stability.regrouped and reasons:
-        reasons.insert(0, f"the model answers {stability.regrouped} of {stability.rows} rows differently {REGROUPED}")
-    if reasons:
-        return "disagrees", reasons
-    return ("agrees_except", excepted) if excepted else ("agrees", [])
+            reasons.append(
+                f"output {output.name!r} is outside the tolerance on {_rows_outside(judged)}: "
+                f"{_difference(output, judged)}"
+            )
+    if reasons or measured.stability.repeated:
+        return "disagrees", [*_instability(measured.stability), *reasons]
+    if excepted:
+        return "agrees_except", excepted
+    return "agrees", []
 
 
 def judge_loss(measured: Measured, max_loss: float | None) -> tuple[Verdict, list[str]]:
     """The verdict on a reduced model, and its loss or the reasons for a refusal."""
     reasons = _unanswered(measured)
     for output in measured.outputs:
-        usual = [m for origin, m in output.by_origin.items() if origin in ("test", "random")]
+        usual = [m for origin, m in output.by_origin.items() if origin in _USUAL]
         if count := sum(m.nonfinite_differs + m.shape_differs for m in usual):
             reasons.append(f"output {output.name!r} is not finite, or has another shape, on {count} rows")
     if measured.stability.repeated:
@@ -228,6 +232,38 @@ def _unanswered(measured: Measured) -> list[str]:
     return reasons
 
 
+def _excess_ties(output: Output, judged: Mapping[str, Measures]) -> int:
+    """The number of usual rows whose label differs because of a tie, if that is more than allowed; otherwise 0."""
+    usual = [m for origin, m in judged.items() if origin in _USUAL]
+    tied = sum(m.labels_tied for m in usual)
+    if output.is_label and tied > MOST_TIED * sum(m.rows for m in usual):
+        return tied
+    return 0
+
+
+def _rows_outside(judged: Mapping[str, Measures]) -> str:
+    """`3 of 2000 rows`"""
+    return f"{sum(m.rows_outside for m in judged.values())} of {sum(m.rows for m in judged.values())} rows"
+
+
+def _difference(output: Output, judged: Mapping[str, Measures]) -> str:
+    """Describe the worst way in which an output differs."""
+    if nonfinite := sum(m.nonfinite_differs for m in judged.values()):
+        return f"on {nonfinite}, only one of the two answers is a finite number"
+    if output.is_label:
+        return "labels differ"
+    return f"differences reach {max(m.max_absolute for m in judged.values()):.3g}"
+
+
+def _instability(stability: Stability) -> list[str]:
+    """The likely cause of a disagreement, if the native model doesn't even agree with itself."""
+    if stability.repeated:
+        return [f"the model answers {stability.repeated} of {stability.rows} rows differently {REPEATED}"]
+    if stability.regrouped:
+        return [f"the model answers {stability.regrouped} of {stability.rows} rows differently {REGROUPED}"]
+    return []
+
+
 def _few(judged: Mapping[str, Measures], most_affected: float) -> bool:
     """Whether few rows are outside. Searched rows don't count: a search seeks jumps, so their share means nothing.
 
@@ -243,7 +279,7 @@ def bounds(measured: Measured) -> list[Bound]:
     """For outputs with classes: the agreement on test rows and on random rows, with confidence bounds."""
     found = []
     for output in measured.outputs:
-        for origin in ("test", "random"):
+        for origin in _USUAL:
             one = output.by_origin.get(origin)
             if output.has_classes and one is not None and one.rows:
                 agreeing = one.rows - one.labels_differ

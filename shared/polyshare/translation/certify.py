@@ -91,57 +91,17 @@ def certificate_of(
 ) -> certificate.Certificate:
     """The certificate. `reason` explains the dtype of the inputs; `judged` is the verdict with its reasons."""
     facts = results.facts
-    verdict, reasons = judged
-    if not facts.canonical_again:
-        verdict, reasons = "disagrees", ["the canonical form of the file is not stable: please report it", *reasons]
-    if verdict != "disagrees" and facts.basis == "none":
-        verdict = "agrees_on_generated_inputs"
-    files = sorted(path for path in results.folder.rglob("*") if path.is_file())
-    onnx = hash_file(results.model).digest
-    data = _file(results.data, results.data.parent) if results.data else None
+    verdict, reasons = _final_verdict(judged, facts)
     if reduction := facts.reduction:
         loss = max((one.share for one in measured.losses), default=0.0)
         reduction = msgspec.structs.replace(reduction, loss=loss, max_loss=options.max_loss, outputs=measured.losses)
         reasons = [*reasons, str(reduction)]
-    floats = [one["dtype"] for one in converted.inputs if str(one["dtype"]).startswith("float")]
     return certificate.Certificate(
-        model=certificate.Native(
-            files=[_file(path, results.folder) for path in files],
-            file=results.native.file,
-            kind=converted.model,
-            framework=converted.framework,
-            framework_version=converted.framework_version,
-            loaded_by=converted.loaded_by,
-            untrusted_types=converted.untrusted_types[:1000],
-        ),
-        onnx=certificate.Onnx(onnx.size, str(onnx), facts.ir, facts.opset, facts.operators, facts.parameters, data),
-        converter=certificate.Converter(
-            translator=converted.translator,
-            name=converted.converter,
-            version=converted.converter_version,
-            dtype=str(floats[0]) if floats else "none",
-            dtype_reason=reason if floats else "no floating-point inputs",
-        ),
+        model=_native(results, converted),
+        onnx=_onnx(results),
+        converter=_converter(converted, reason),
         environments=certificate.Environments(*results.environments, platform.machine(), facts.onnx, facts.runtime),
-        inputs=certificate.Inputs(
-            signature=[_input(one) for one in converted.inputs],
-            digest=str(hash_file(results.inputs).digest),
-            basis=facts.basis,
-            test_data=facts.test_data,
-            test_rows=facts.test_rows,
-            answered=measured.answered,
-            native_refusals=measured.native_refusals,
-            onnx_failures=measured.onnx_failures,
-            sizes=converted.sizes,
-            encoding=converted.encoding(results.native.signature),
-            target=results.native.signature.target,
-            rows=options.rows,
-            searched=results.searched,
-            reading=results.native.signature.reading,
-            example=options.example,
-            row_size=facts.row_size,
-            differing=[] if reduction else [one[:200] for one in measured.differing[:20]],
-        ),
+        inputs=_inputs(results, converted, measured, options),
         tolerances=dict(options.tolerances),
         most_affected=options.most_affected,
         outputs=measured.outputs,
@@ -153,6 +113,77 @@ def certificate_of(
         classes=converted.classes,
         processing=converted.processing,
         reduction=reduction,
+    )
+
+
+def _final_verdict(judged: tuple[agreement.Verdict, list[str]], facts: Facts) -> tuple[agreement.Verdict, list[str]]:
+    """The verdict on the measures, lowered if the file is not stable or if no real input is known."""
+    verdict, reasons = judged
+    if not facts.canonical_again:
+        return "disagrees", ["the canonical form of the file is not stable: please report it", *reasons]
+    if verdict != "disagrees" and facts.basis == "none":
+        return "agrees_on_generated_inputs", reasons
+    return judged
+
+
+def _native(results: Results, converted: Converted) -> certificate.Native:
+    files = sorted(path for path in results.folder.rglob("*") if path.is_file())
+    return certificate.Native(
+        files=[_file(path, results.folder) for path in files],
+        file=results.native.file,
+        kind=converted.model,
+        framework=converted.framework,
+        framework_version=converted.framework_version,
+        loaded_by=converted.loaded_by,
+        untrusted_types=converted.untrusted_types[:1000],
+    )
+
+
+def _onnx(results: Results) -> certificate.Onnx:
+    facts = results.facts
+    digest = hash_file(results.model).digest
+    data = _file(results.data, results.data.parent) if results.data else None
+    return certificate.Onnx(digest.size, str(digest), facts.ir, facts.opset, facts.operators, facts.parameters, data)
+
+
+def _converter(converted: Converted, dtype_reason: str) -> certificate.Converter:
+    floats = [str(one["dtype"]) for one in converted.inputs if str(one["dtype"]).startswith("float")]
+    if floats:
+        dtype = floats[0]
+    else:
+        dtype, dtype_reason = "none", "no floating-point inputs"
+    return certificate.Converter(
+        translator=converted.translator,
+        name=converted.converter,
+        version=converted.converter_version,
+        dtype=dtype,
+        dtype_reason=dtype_reason,
+    )
+
+
+def _inputs(
+    results: Results, converted: Converted, measured: agreement.Measured, options: Options
+) -> certificate.Inputs:
+    facts, described = results.facts, results.native.signature
+    differing = [] if facts.reduction else measured.differing  # a reduced model is expected to differ
+    return certificate.Inputs(
+        signature=[_input(one) for one in converted.inputs],
+        digest=str(hash_file(results.inputs).digest),
+        basis=facts.basis,
+        test_data=facts.test_data,
+        test_rows=facts.test_rows,
+        answered=measured.answered,
+        native_refusals=measured.native_refusals,
+        onnx_failures=measured.onnx_failures,
+        sizes=converted.sizes,
+        encoding=converted.encoding(described),
+        target=described.target,
+        rows=options.rows,
+        searched=results.searched,
+        reading=described.reading,
+        example=options.example,
+        row_size=facts.row_size,
+        differing=[one[:200] for one in differing[:20]],
     )
 
 

@@ -104,7 +104,9 @@ class Session:
 
 def _send(requests: Path, number: int, files: Mapping[str, Path]) -> None:
     for suffix, path in files.items():
-        target = requests / (suffix[1:] if suffix.startswith("/") else f"{number}.{suffix}")
+        is_for_all_requests = suffix.startswith("/")
+        name = suffix[1:] if is_for_all_requests else f"{number}.{suffix}"
+        target = requests / name
         if not target.exists():
             try:
                 os.link(path, target)

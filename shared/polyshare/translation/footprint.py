@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from polyshare.translation.translators import DEFAULT
 
 _PART = re.compile(r"-\d+-of-\d+|(?<=\.onnx)[._]data.*")  # in the names of shards and of external data
-_USUAL = (DEFAULT, "model.safetensors", "pytorch_model.bin", "model.onnx")
+_WEIGHTS = ("model.safetensors", "pytorch_model.bin", "model.onnx")
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,9 @@ def of(sizes: Mapping[str, int], file: str | None, dtype: str | None) -> Footpri
     for path, size in sizes.items():
         models[_PART.sub("", path)] += size
     chosen = PurePosixPath(_PART.sub("", file or "."))
-    names = [str(chosen), *(str(chosen / name) for name in _USUAL[1 if file else 0 :])]
+    usual = _WEIGHTS if file else (DEFAULT, *_WEIGHTS)
+    names = [str(chosen), *(str(chosen / name) for name in usual)]
     only = sum(sizes.values()) if len(models.keys() - {"signature.json", "README.md"}) == 1 else 0
     weights = next((models[name] for name in names if name in models), only)
-    return Footprint(weights, weights * (2 if dtype == "int8" else 1), 2 * weights, 4 * weights)
+    memory_of_run = 2 * weights if dtype == "int8" else weights
+    return Footprint(weights, memory_of_run, memory=2 * weights, disk=4 * weights)

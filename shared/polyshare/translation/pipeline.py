@@ -95,7 +95,12 @@ def translate(
         reasons = "; ".join(document.reasons)
         message = f"the translation does not agree with the model: {reasons}{where}"
         raise TranslationFailed(". ".join([*gated.converted.caveats, message]), path)
-    for file in filter(None, (gated.model, gated.data, *(runs.processor.iterdir() if document.processing else ()))):
+    files = [gated.model]
+    if gated.data:
+        files.append(gated.data)
+    if document.processing:
+        files += runs.processor.iterdir()
+    for file in files:
         file.rename(result / file.name)
     return Translated(result / "model.onnx", path, certify.metadata_of(document))
 
@@ -104,7 +109,9 @@ def _copy_processor(runs: Runs) -> None:
     """Give the gate the model's tokenizer or preprocessor, without the model."""
     runs.processor.mkdir()
     folder = pretrained.processor_folder(runs.model, runs.native.file)
-    for path in folder.iterdir() if folder else ():
+    if folder is None:
+        return
+    for path in folder.iterdir():
         if pretrained.PROCESSOR.fullmatch(path.name) and content.is_file(path):
             shutil.copyfile(path, runs.processor / path.name)
 

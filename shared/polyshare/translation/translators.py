@@ -110,31 +110,62 @@ def find(folder: Path, file: str | None = None) -> Native:
     signature = _signature(folder)
     if file:
         signature = _choosing(folder, file, signature)
-    framework, source = signature.framework.lower(), signature.source
-    stated = [t for t in TRANSLATORS if framework in t.frameworks or framework in t.within]
-    if framework and not stated:
-        raise Invalid(
-            f"{source} names the unsupported framework {signature.framework[:100]!r}; supported: {_formats()}"
-        )
-    place = _named_file(folder, signature.model, source) if signature.model else folder
+    stated = _stated_translators(signature)
+    place = _named_file(folder, signature.model, signature.source) if signature.model else folder
     files = sorted(path for path in (place, *place.rglob("*")) if content.is_file(path))
     candidates = stated or _unstated()
     if "class" in signature.stated:  # a state dict with its source, whatever lies beside it
         candidates = [one for one in candidates if "transformers" not in one.within]
-    elif pretrained.WEIGHTS.fullmatch(place.name) and place != folder and pretrained.library(place.parent):
+    elif place != folder and _is_pretrained_weights(place):
         place = place.parent
     found = _recognised(place, candidates)
-    if not found and stated and (other := _recognised(place, _unstated())):
-        name, path = other[0][0].frameworks[0], other[0][1].relative_to(folder)
+    if stated and not found:
+        _refuse_other_framework(folder, place, signature)
+        if len(files) == 1:
+            found = [(stated[0], files[0])]  # the owner names the framework: its loader, in the sandbox, will decide
+    preferred = (place, folder / DEFAULT) if signature.model else (folder / DEFAULT, place)
+    return _only_model(folder, _prefer(found, preferred), files, signature)
+
+
+def _stated_translators(signature: Signature) -> list[Translator]:
+    """The translators for the framework in a model's description. Raises Invalid if that framework is unsupported."""
+    framework = signature.framework.lower()
+    stated = [one for one in TRANSLATORS if framework in one.frameworks or framework in one.within]
+    if framework and not stated:
         raise Invalid(
-            f"{source} names the framework {signature.framework!r}, but {path} is a model of {name}: correct it"
+            f"{signature.source} names the unsupported framework {signature.framework[:100]!r}; supported: {_formats()}"
         )
-    if not found and stated and len(files) == 1:
-        found = [(stated[0], files[0])]  # the owner names the framework: its loader, in the sandbox, will decide
-    for usual in (place, folder / DEFAULT) if signature.model else (folder / DEFAULT, place):
-        found = [one for one in found if one[1] == usual] or found
+    return stated
+
+
+def _is_pretrained_weights(path: Path) -> bool:
+    """Whether a file has the weights of a model that is a whole folder."""
+    return bool(pretrained.WEIGHTS.fullmatch(path.name) and pretrained.library(path.parent))
+
+
+def _refuse_other_framework(folder: Path, place: Path, signature: Signature) -> None:
+    """Raise Invalid if any translator recognises a model at `place`, after the stated ones found none."""
+    if others := _recognised(place, _unstated()):
+        translator, path = others[0]
+        raise Invalid(
+            f"{signature.source} names the framework {signature.framework!r}, "
+            f"but {path.relative_to(folder)} is a model of {translator.frameworks[0]}: correct it"
+        )
+
+
+def _prefer(found: list[tuple[Translator, Path]], paths: tuple[Path, ...]) -> list[tuple[Translator, Path]]:
+    """The models at the first of `paths` that has any; otherwise all models."""
+    for preferred in paths:
+        if there := [(translator, path) for translator, path in found if path == preferred]:
+            return there
+    return found
+
+
+def _only_model(folder: Path, found: list[tuple[Translator, Path]], files: list[Path], signature: Signature) -> Native:
+    """The one model that was found among `files`. Raises Invalid if there are several, or none."""
     if len(found) == 1:
-        return Native(found[0][0], str(found[0][1].relative_to(folder)), signature)
+        translator, path = found[0]
+        return Native(translator, str(path.relative_to(folder)), signature)
     if found:
         raise Invalid(
             f"several files could be the model ({_names(folder, found)}): "
