@@ -54,6 +54,7 @@ class CutOff(Rpc):
         return super().call(method, *params)
 
 
+@pytest.mark.slow
 def test_interrupted_deployment_resumes_with_the_same_addresses(tmp_path: Path) -> None:
     folder = NodeFolder(tmp_path)
     owner, writer = make_key(folder.owner_key), make_key(folder.writer_key)
