@@ -1,13 +1,6 @@
 from __future__ import annotations
 
-from pathlib import Path
-
 import pytest
-
-
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Schemathesis generates its requests while pytest collects tests, which takes each worker many seconds."""
-    return True if collection_path.name == "test_schemathesis.py" and "not slow" in config.option.markexpr else None
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -38,12 +38,8 @@ sys.exit(main(["backup", folder]))
 @pytest.fixture
 def machine(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / ".local/state"))
-    running = Machine(tmp_path)
-    try:
-        running.up()
+    with Machine(tmp_path).running() as running:
         yield running
-    finally:
-        running.clean()
 
 
 def register(machine, name, content):

@@ -25,10 +25,8 @@ HOSTILE = '<img src=x onerror="document.title=`owned`"><script>document.title=`o
 
 @pytest.fixture(scope="module")
 def machine(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    machine = Machine(tmp_path_factory.mktemp("browser"))
-    machine.up()
-    yield machine
-    machine.clean()
+    with Machine(tmp_path_factory.mktemp("browser")).running() as machine:
+        yield machine
 
 
 @pytest.fixture

@@ -21,11 +21,8 @@ def machine(tmp_path_factory):
     machine = Machine(tmp_path_factory.mktemp("curl"))
     (machine.home / "examples").symlink_to(ROOT / "examples")
     (machine.home / ".curlrc").write_text("fail\nsilent\nshow-error\nnoproxy=*\n")
-    try:
-        machine.up()
+    with machine.running():
         yield machine
-    finally:
-        machine.clean()
 
 
 def shell(machine, script):

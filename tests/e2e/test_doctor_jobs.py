@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
-
-import pytest
 
 from polyshare import Client
 from polyshare.sandbox.gpus import gpus
@@ -13,25 +10,13 @@ from polyshare.stack.doctor.end_to_end import run_jobs
 from tests.support import cluster_api
 from tests.support.machine import Machine
 
-pytestmark = pytest.mark.slow
 
-
-@pytest.fixture(scope="module")
-def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    machine = Machine(tmp_path_factory.mktemp("doctor"))
-    try:
-        machine.up()
-        yield machine
-    finally:
-        machine.clean()
-
-
-def test_each_job_is_a_finding(machine: Machine) -> None:
+def test_each_job_is_a_finding(stack: Machine) -> None:
     answers = cluster_api.read("whole")
     answers["/api/v1/nodes"]["items"][0]["status"]["allocatable"]["nvidia.com/gpu"] = "1"
     command = ("doctor", "--cluster", "--namespace", "fn-doctor", "--end-to-end", "--json")
-    with cluster_api.api_server(answers, machine.home) as kubeconfig:
-        done = machine.polyshare(*command, expect=1, timeout=3600, environ={"KUBECONFIG": str(kubeconfig)})
+    with cluster_api.api_server(answers, stack.home) as kubeconfig:
+        done = stack.polyshare(*command, expect=1, timeout=3600, environ={"KUBECONFIG": str(kubeconfig)})
     *_, dataset, training, translation, gpu = json.loads(done.stdout)["findings"]
     assert "is registered and verified" in dataset["found"]
     assert "is trained and verified" in training["found"]
@@ -41,8 +26,8 @@ def test_each_job_is_a_finding(machine: Machine) -> None:
     assert gpu["well"] or "GPU" in gpu["found"]
 
 
-def test_without_a_login_no_job_runs(machine: Machine) -> None:
-    with Client(url=machine.state["url"], token="wrong") as client:
+def test_without_a_login_no_job_runs(stack: Machine) -> None:
+    with Client(url=stack.state["url"], token="wrong") as client:
         (finding,) = run_jobs(client, print, gpu=False)
     assert not finding.well
     assert "polyshare login" in finding.mend

@@ -15,16 +15,13 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 @pytest.fixture
 def frozen(tmp_path):
     machine = Machine(tmp_path)
-    try:
-        machine.up()
+    with machine.running():
         settings = json.loads(machine.layout.settings.read_text())
         del settings["background"]
         environ = {f"POLYSHARE_{k.upper()}": v if isinstance(v, str) else json.dumps(v) for k, v in settings.items()}
         port = machine.state["ports"]["functions"]
         with machine.without("functions"), freezing(port, machine.environ | environ, tmp_path) as instances:
             yield machine, instances
-    finally:
-        machine.clean()
 
 
 def test_a_model_is_registered_trained_translated_and_verified(frozen):

@@ -13,8 +13,7 @@ from tests.support.machine import Machine
 @pytest.mark.slow
 def test_join_keeps_each_profile_and_a_lower_role_reaches_tokens(tmp_path: Path) -> None:
     machine, profile = Machine(tmp_path), tmp_path / ".config/polyshare/profile.json"
-    try:
-        machine.up()
+    with machine.running():
         before = []
         for user in ("bob", "alice"):
             before.append(profile.read_text())
@@ -26,5 +25,3 @@ def test_join_keeps_each_profile_and_a_lower_role_reaches_tokens(tmp_path: Path)
         for invitation, role in ((("--organisation", "other"), "publisher"), (("--role", "reader"), "reader")):
             machine.polyshare("invite", "alice", *invitation)
             assert [token["role"] for token in machine.json("token", "list")["tokens"]] == [role]
-    finally:
-        machine.clean()

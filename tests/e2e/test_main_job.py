@@ -10,12 +10,8 @@ from tests.support.paths import ROOT
 
 @pytest.fixture
 def machine(tmp_path):
-    started = Machine(tmp_path)
-    try:
-        started.up()
+    with Machine(tmp_path).running() as started:
         yield started
-    finally:
-        started.clean()
 
 
 @pytest.mark.timeout(900)  # the first run downloads three environments

@@ -33,6 +33,8 @@ from schemathesis.specs.openapi.checks import (
 from tests.support.machine import Machine
 from tests.support.paths import ROOT
 
+pytestmark = pytest.mark.slow
+
 CHECKS = [
     not_a_server_error,
     status_code_conformance,
@@ -83,16 +85,12 @@ class Served:
 @pytest.fixture(scope="module")
 def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
     stack = Machine(tmp_path_factory.mktemp("schemathesis"))  # generated requests would disturb other tests
-    try:
-        stack.up()
+    with stack.running():
         found = Served(stack)
         with found.session:
             yield found
-    finally:
-        stack.clean()
 
 
-@pytest.mark.slow
 @schema.parametrize()
 @settings(
     max_examples=EXAMPLES,

@@ -13,7 +13,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.support.ledger_world import free_port
+from tests.support.http_server import free_port
 from tests.support.machine import Machine, polyshare_command
 from tests.support.paths import ROOT
 
@@ -35,10 +35,8 @@ def issuer() -> Iterator[str]:
 def registry(tmp_path: Path, issuer: str) -> Iterator[Machine]:
     groups = json.dumps({"ml": {"acme": "publisher"}, "guests": {"acme": "reader"}})
     chosen = {"ISSUER": issuer, "CLIENT": "polyshare", "AUDIENCE": "registry", "GROUPS": groups}
-    machine = Machine(tmp_path, **{f"POLYSHARE_OIDC_{name}": value for name, value in chosen.items()})
-    machine.up()
-    yield machine
-    machine.clean()
+    with Machine(tmp_path, **{f"POLYSHARE_OIDC_{name}": value for name, value in chosen.items()}).running() as machine:
+        yield machine
 
 
 def sign_in(machine: Machine, issuer: str, user: str, group: str) -> None:

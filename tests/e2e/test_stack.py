@@ -93,12 +93,8 @@ def _polyshare() -> str:
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    made = Machine(tmp_path_factory.mktemp("home"))
-    try:
-        made.up()
+    with Machine(tmp_path_factory.mktemp("home")).running() as made:
         yield made
-    finally:
-        made.clean()
 
 
 def wait_until(true: Callable[[], bool], seconds: float = 30.0) -> None:

@@ -10,7 +10,7 @@ import pytest
 from cloudevents.http import from_http
 from standardwebhooks import Webhook
 
-from tests.support.ledger_world import free_port
+from tests.support.http_server import free_port
 from tests.support.machine import Machine, wait_until
 from tests.support.paths import ROOT
 from tests.support.receiver import receiving
@@ -20,12 +20,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory):
-    machine = Machine(tmp_path_factory.mktemp("webhooks"), POLYSHARE_WEBHOOK_DESTINATIONS="127.0.0.1")
-    try:
-        machine.up()
+    with Machine(tmp_path_factory.mktemp("webhooks"), POLYSHARE_WEBHOOK_DESTINATIONS="127.0.0.1").running() as machine:
         yield machine
-    finally:
-        machine.clean()
 
 
 def test_a_signed_event_arrives_after_a_crash(machine):

@@ -31,12 +31,8 @@ with multiprocessing.get_context("fork").Pool(4) as pool:
 
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory):
-    machine = Machine(tmp_path_factory.mktemp("working-copy"))
-    try:
-        machine.up()
+    with Machine(tmp_path_factory.mktemp("working-copy")).running() as machine:
         yield machine
-    finally:
-        machine.clean()
 
 
 @pytest.fixture
@@ -163,8 +159,7 @@ def test_fetch_edit_and_register_the_next_version(machine, client, tmp_path):
 def test_a_released_registry_and_its_folders_work(tmp_path):
     """It takes no patches, and its client wrote the folder's document."""
     old = Machine(tmp_path, **releases.environ(releases.RELEASES[2]))
-    try:
-        old.up()
+    with old.running():
         old.polyshare("dataset", "add", str(write(tmp_path / "first", MANY)), "--name", "old")
         for folder in ("mine", "theirs"):
             old.polyshare("fetch", "local/old", "-o", folder)
@@ -174,8 +169,6 @@ def test_a_released_registry_and_its_folders_work(tmp_path):
             assert client.fetch("local/old", tmp_path / "theirs").removed == 1
         assert read(tmp_path / "theirs") == read(tmp_path / "mine")
         old.polyshare("verify", "theirs")
-    finally:
-        old.clean()
 
 
 def test_a_grown_file_transfers_only_its_new_parts(client, tmp_path):

@@ -19,7 +19,8 @@ from polyshare.stack.doctor.cluster_state import buckets, database, ledger
 from polyshare.stack.doctor.machine import Finding
 from tests.support import minio, postgres_server
 from tests.support.cluster_api import api_server
-from tests.support.ledger_world import chain, free_port
+from tests.support.http_server import free_port
+from tests.support.ledger_world import chain
 from tests.support.seaweedfs import s3_store
 
 pytestmark = pytest.mark.slow

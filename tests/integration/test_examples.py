@@ -21,11 +21,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
     machine = Machine(tmp_path_factory.mktemp("user"))
     shutil.copytree(ROOT / "examples", machine.home / "examples")
-    machine.up()
-    try:
+    with machine.running():
         yield machine
-    finally:
-        machine.clean()
 
 
 def run(machine: Machine, *command: str, folder: str = ".") -> str:

@@ -22,7 +22,8 @@ from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
 from polyshare.ports import Entry, Register
-from tests.support.ledger_world import Assets, Chain, chain, free_port
+from tests.support.http_server import free_port
+from tests.support.ledger_world import Assets, Chain, chain
 from tests.support.machine import wait_until
 
 

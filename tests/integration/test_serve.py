@@ -13,7 +13,6 @@ import threading
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 import httpx
@@ -26,6 +25,7 @@ from polyshare.events import ASSET_REGISTERED
 from polyshare.ledger.record import trust_root_document
 from polyshare.stack.seaweedfs import weed
 from tests.support import seaweedfs
+from tests.support.http_server import QuietHandler, listening
 from tests.support.ledger_world import Assets, chain, states
 from tests.support.postgres_server import MakeDatabase
 from tests.support.served import TOKEN, Platform, Served
@@ -64,19 +64,14 @@ def taker() -> Iterator[tuple[str, list[dict[str, Any]]]]:
     """A server that accepts every event: its URL and the received events."""
     taken: list[dict[str, Any]] = []
 
-    class Take(BaseHTTPRequestHandler):
+    class Take(QuietHandler):
         def do_POST(self) -> None:
             taken.append(json.loads(self.rfile.read(int(self.headers["content-length"]))))
             self.send_response(204)
             self.end_headers()
 
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Take)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    yield f"http://127.0.0.1:{server.server_port}/{{function}}", taken
-    server.shutdown()
+    with listening(Take) as url:
+        yield url + "/{function}", taken
 
 
 def declare(served: Served, headers: Mapping[str, str], store: int) -> str:

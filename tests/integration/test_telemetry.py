@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 import threading
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTrace
 
 from polyshare.telemetry import tracing
 from polyshare.telemetry.opentelemetry import METRICS, Telemetry
+from tests.support.http_server import QuietHandler
 from tests.support.http_world import HttpWorld
 from tests.support.served import Platform
 from tests.support.world import IMAGE
@@ -32,14 +33,11 @@ class Receiver:
         self.metrics: dict[str, list[tuple[dict[str, Any], Any]]] = {}  # name → attributes and points
         receiver = self
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             def do_POST(self) -> None:
                 receiver._take(self.path, self.rfile.read(int(self.headers["content-length"])), self.headers)
                 self.send_response(200)
                 self.end_headers()
-
-            def log_message(self, *_: object) -> None:
-                pass
 
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()

@@ -18,7 +18,8 @@ from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
-from tests.support.ledger_world import Assets, Chain, chain, free_port
+from tests.support.http_server import free_port
+from tests.support.ledger_world import Assets, Chain, chain
 from tests.support.paths import ROOT
 
 PROGRAMS = ROOT / ".make" / "witness"

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
@@ -23,6 +23,7 @@ from polyshare.ports import Bucket
 from polyshare.settings import Settings
 from polyshare.store.keys import RoleCredentials
 from polyshare.store.s3 import S3Store
+from tests.support.http_server import QuietHandler
 
 REGION = "eu-west-1"
 HOUR, SOON = 3600, 300  # botocore renews sessions that expire within 10 minutes
@@ -73,7 +74,7 @@ def aws(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Aws]:
     """Serve STS and S3 at one address, and set the environment variables that the EKS webhook sets in pods."""
     served = Aws()
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def answer(self, status: int, body: bytes = b"") -> None:
             self.send_response(status)
             self.send_header("content-length", str(len(body)))
@@ -98,9 +99,6 @@ def aws(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Aws]:
             if not served.admits("GET", self.path, {k.lower(): v for k, v in self.headers.items()}):
                 return self.answer(403, b"<Error><Code>ExpiredToken</Code></Error>")
             return self.answer(200, served.objects[urlsplit(self.path).path])
-
-        def log_message(self, *_: object) -> None:
-            pass
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     thread = threading.Thread(target=server.serve_forever, daemon=True)

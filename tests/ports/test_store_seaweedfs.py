@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from typing import Any
 
 import boto3
@@ -30,6 +30,7 @@ from polyshare.stack.listening import inner_ports
 from polyshare.stack.processes import Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.inbox_keys import InboxKeys
+from tests.support.http_server import QuietHandler
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 
@@ -68,15 +69,12 @@ def server(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Sea
     started = Seaweed(layout, inner_ports(layout, weed.PORTS), Supervisor(layout.log))
     started.keyring.make()
 
-    class Listener(BaseHTTPRequestHandler):
+    class Listener(QuietHandler):
         def do_POST(self) -> None:
             body = self.rfile.read(int(self.headers["content-length"]))
             started.webhooks.append((self.headers.get("authorization"), json.loads(body)))
             self.send_response(204)
             self.end_headers()
-
-        def log_message(self, format: str, *args: object) -> None:
-            pass
 
     listener = ThreadingHTTPServer(("127.0.0.1", 0), Listener)
     threading.Thread(target=listener.serve_forever, daemon=True).start()

@@ -17,8 +17,7 @@ BULK = Path(__file__).parent / "programs" / "bulk.py"
 def test_clients_complete_a_bulk_job(tmp_path: Path) -> None:
     server = Machine(tmp_path, POLYSHARE_REQUEST_LIMIT="25", POLYSHARE_QUOTA="1M")  # the job has 40 requests or more
     clients = {"today": {}, **{f"format-{n}": releases.environ(commit) for n, commit in releases.RELEASES.items()}}
-    try:
-        server.up()
+    with server.running():
         running = {}
         for name, environ in clients.items():
             (tmp_path / name).mkdir()
@@ -29,5 +28,3 @@ def test_clients_complete_a_bulk_job(tmp_path: Path) -> None:
             running[name] = subprocess.Popen(command, env=environ, stdout=subprocess.PIPE, text=True)
         printed = {name: process.communicate(timeout=200)[0] for name, process in running.items()}
         assert all("of its quota of 1.00 MiB" in text for text in printed.values()), json.dumps(printed)
-    finally:
-        server.clean()

@@ -17,11 +17,8 @@ pytestmark = pytest.mark.slow
 def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path: Path) -> None:
     commit = releases.RELEASES[number]
     server, client = Machine(tmp_path), Machine(tmp_path, **releases.environ(commit))
-    try:
-        server.up()
+    with server.running():
         command = ["sh", str(releases.checkout(commit) / "examples" / "quickstart.sh")]
         done = subprocess.run(command, env=client.environ, capture_output=True, text=True, timeout=600)
         assert done.returncode == 0, done.stdout + done.stderr
         assert "identical" in done.stdout.splitlines()
-    finally:
-        server.clean()

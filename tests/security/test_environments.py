@@ -27,12 +27,8 @@ def machine(release: Path, tmp_path: Path) -> Iterator[Machine]:
     cache.mkdir()
     for installed in CACHE.glob("sklearn-*"):
         (cache / installed.name).symlink_to(installed)
-    machine = Machine(tmp_path, PYTHONPATH=str(release / "shared"), POLYSHARE_ENVIRONMENTS=str(cache))
-    try:
-        machine.up()
+    with Machine(tmp_path, PYTHONPATH=str(release / "shared"), POLYSHARE_ENVIRONMENTS=str(cache)).running() as machine:
         yield machine
-    finally:
-        machine.clean()
 
 
 @pytest.mark.slow

@@ -4,7 +4,6 @@ Every name and address here leads to the test's own server on 127.0.0.1, so a br
 """
 
 import ssl
-import threading
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -17,6 +16,7 @@ from polyshare.errors import Invalid, Unavailable
 from polyshare.sandbox import image_tags
 from polyshare.sandbox.isolation import container
 from polyshare.transport.destinations import Destinations
+from tests.support.http_server import running
 from tests.support.world import World
 
 DIGEST = "sha256:" + "ab" * 32
@@ -74,10 +74,9 @@ def server(tmp_path, monkeypatch):
     (tmp_path / "server.pem").write_bytes(certificate_with_key())
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "server.pem"))
     monkeypatch.setenv("no_proxy", "*")
-    with Server(tmp_path / "server.pem") as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    server = Server(tmp_path / "server.pem")
+    with running(server):
         yield server
-        server.shutdown()
 
 
 def resolve(server, setting, lookups=None):

@@ -10,7 +10,7 @@ from tests.simulation.bugs import BUGS, Bug
 from tests.simulation.history import play
 
 AT_ONCE = 10
-QUICK, ALL = 10, 40  # histories of `make test` and of `make test-all`
+QUICK, ALL = 10, 40  # histories of `make test` and of `make test-slow`
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from email.utils import formatdate
 from urllib.parse import quote, urlsplit
 
 from polyshare.store.inbox import CloudInbox
+from tests.support.http_server import free_port
 from tests.support.paths import ROOT
 
 TOOLS = ROOT / ".make"
@@ -47,13 +48,6 @@ def running(command: list[str], port: int, **environ: str) -> Iterator[None]:
     finally:
         process.terminate()
         process.wait(20)
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
 
 
 @dataclass(frozen=True)

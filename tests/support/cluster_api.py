@@ -9,14 +9,13 @@ import copy
 import json
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
+from tests.support.http_server import QuietHandler, listening
 from tests.support.paths import VECTORS
 
 _NOISE = {  # fields that differ each time, or that no check reads
@@ -63,7 +62,7 @@ def api_server(answers: dict[str, Any], folder: Path, *, refuse: int = 0) -> Ite
     A text is served as a pod's 503, and a number as the status of a refusal.
     """
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def do_GET(self) -> None:
             path = unquote(self.path.partition("?")[0])
             found = answers.get(path, answers.get(path.rstrip("/")))
@@ -83,23 +82,16 @@ def api_server(answers: dict[str, Any], folder: Path, *, refuse: int = 0) -> Ite
             self.end_headers()
             self.wfile.write(data)
 
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    config = folder / "kubeconfig"
-    named = {
-        "clusters": [{"name": "c", "cluster": {"server": f"http://127.0.0.1:{server.server_port}"}}],
-        "users": [{"name": "u", "user": {"token": "mine"}}],
-        "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}],
-        "current-context": "x",
-    }
-    config.write_text(json.dumps({"apiVersion": "v1", "kind": "Config", **named}))
-    try:
+    with listening(Handler) as url:
+        config = folder / "kubeconfig"
+        named = {
+            "clusters": [{"name": "c", "cluster": {"server": url}}],
+            "users": [{"name": "u", "user": {"token": "mine"}}],
+            "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}],
+            "current-context": "x",
+        }
+        config.write_text(json.dumps({"apiVersion": "v1", "kind": "Config", **named}))
         yield config
-    finally:
-        server.shutdown()
 
 
 def _recorded(namespace: str) -> dict[str, Any]:

@@ -6,12 +6,12 @@ import signal
 import subprocess
 import threading
 from contextlib import contextmanager, suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
 
 import httpx
 
 from polyshare.web import FUNCTIONS
-from tests.support.ledger_world import free_port
+from tests.support.http_server import free_port, listening
 from tests.support.paths import ROOT
 from tests.support.served import Served
 
@@ -64,12 +64,8 @@ def freezing(port, environ, folder):
             instances[name] = Instance(name, environ, folder)
             instances[name].wait()
             instances[name].count(0)
-        with ThreadingHTTPServer(("127.0.0.1", port), Gateway) as server:
-            threading.Thread(target=server.serve_forever, daemon=True).start()
-            try:
-                yield instances
-            finally:
-                server.shutdown()
+        with listening(Gateway, port):
+            yield instances
     finally:
         for instance in instances.values():
             with suppress(ProcessLookupError):

@@ -9,13 +9,11 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
-import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from email.utils import formatdate
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, unquote, urlsplit
 from xml.sax.saxutils import escape
 
@@ -24,6 +22,7 @@ from Crypto.PublicKey import RSA
 from Crypto.Signature import pkcs1_15
 
 from polyshare.store.inbox import CloudInbox
+from tests.support.http_server import QuietHandler, listening
 
 _PAGE = 3  # objects per page, so that listings have several pages
 
@@ -96,7 +95,7 @@ def etag(data: bytes) -> str:
 def google() -> Iterator[Google]:
     served = Google(RSA.generate(2048))
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def answer(self, status: int, body: bytes = b"", **headers: str) -> None:
             self.send_response(status)
             for name, value in {"Content-Length": str(len(body)), **headers}.items():
@@ -130,14 +129,5 @@ def google() -> Iterator[Google]:
             served.put(bucket, key, data)
             return self.answer(200, ETag=etag(data))
 
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    thread = threading.Thread(target=server.serve_forever, daemon=True)
-    thread.start()
-    served.endpoint = f"http://127.0.0.1:{server.server_address[1]}"
-    yield served
-    server.shutdown()
-    thread.join()
-    server.server_close()
+    with listening(Handler) as served.endpoint:
+        yield served

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import json
-import threading
 import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from typing import Any
 
 import rfc8785
@@ -19,6 +18,7 @@ from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.ledger.record import Record, asset_address, trust_root_document
 from tests.fakes.ledger import FakeLedger
+from tests.support.http_server import QuietHandler, running
 
 ROOT = FakeLedger().trust_root()
 DATA = b"bytes of the file"
@@ -31,7 +31,7 @@ class HostileRegistry:
         self.answers: dict[str, Any] = {}
         owner = self
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             protocol_version = "HTTP/1.1"
 
             def do_GET(self) -> None:
@@ -46,9 +46,6 @@ class HostileRegistry:
                 self.wfile.write(body)
 
             do_POST = do_GET
-
-            def log_message(self, *arguments: object) -> None:
-                pass
 
         self.http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.http.daemon_threads = True
@@ -91,10 +88,8 @@ class HostileRegistry:
 @contextmanager
 def hostile_registry() -> Iterator[HostileRegistry]:
     registry = HostileRegistry()
-    threading.Thread(target=registry.http.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
-    yield registry
-    registry.http.shutdown()
-    registry.http.server_close()
+    with running(registry.http):
+        yield registry
 
 
 def document(*, name: str = "digits", path: str = "a.csv", text: str = "me") -> dict[str, Any]:

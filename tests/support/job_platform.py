@@ -9,7 +9,6 @@ import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler
 from io import BytesIO
 from typing import Any
 
@@ -19,7 +18,7 @@ from polyshare.domain.job import Job
 from polyshare.domain.listing import Dropped, write
 from polyshare.domain.manifest import LIST
 from tests.fakes.runner import entry_of
-from tests.support.http_server import listening
+from tests.support.http_server import QuietHandler, listening
 
 
 @dataclass
@@ -131,7 +130,7 @@ class Platform:
 def serving() -> Iterator[Platform]:
     """A platform on a free port of this machine."""
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         protocol_version = "HTTP/1.1"
 
         def do_POST(self) -> None:
@@ -172,9 +171,6 @@ def serving() -> Iterator[Platform]:
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
-
-        def log_message(self, *_: object) -> None:
-            pass
 
     with listening(Handler) as url:
         platform = Platform(url)

@@ -14,7 +14,7 @@ from typing import Any
 import httpx
 
 from polyshare.stack.listening import answers
-from tests.support.ledger_world import free_port
+from tests.support.http_server import free_port
 from tests.support.machine import wait_until
 from tests.support.paths import ROOT
 

@@ -14,13 +14,12 @@ import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from polyshare.jobs.argo.kubernetes import KubernetesApi
-from tests.support.http_server import listening
+from tests.support.http_server import QuietHandler, listening
 
 TOKEN = "service-account"
 _PATH = re.compile(r"/(?:api/v1|apis/[^/]+/[^/]+)/namespaces/([^/]+)/([a-z]+)(?:/([^/]+))?(/log)?")
@@ -105,7 +104,7 @@ def merge(target: dict[str, Any], patch: dict[str, Any]) -> None:
 def serving() -> Iterator[Kube]:
     """Run a server on a free port of this machine."""
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         protocol_version = "HTTP/1.1"
         disable_nagle_algorithm = True
 
@@ -151,9 +150,6 @@ def serving() -> Iterator[Kube]:
             return 200, item
 
         do_GET = do_POST = do_PATCH = do_DELETE = _serve
-
-        def log_message(self, *_: object) -> None:
-            pass
 
     with listening(Handler) as url:
         kube = Kube(url)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import itertools
 import os
-import socket
 import subprocess
 import uuid
 from collections.abc import Iterator
@@ -44,12 +43,6 @@ _SETTINGS = Settings(
     jwt_issuer="",
     jwks_file="",
 )
-
-
-def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return int(listener.getsockname()[1])
 
 
 QBFT = os.environ.get("POLYSHARE_TEST_QBFT", "")  # URLs of the nodes of another network to test on, comma separated

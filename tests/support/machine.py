@@ -81,6 +81,15 @@ class Machine:
         answer: dict[str, Any] = self.json("up", "--detach", *port)
         return answer
 
+    @contextmanager
+    def running(self) -> Iterator[Machine]:
+        """Start the stack, and stop all its processes at the end of the block."""
+        try:
+            self.up()
+            yield self
+        finally:
+            self.clean()
+
     def client(self) -> Client:
         """The SDK with the stack's own profile."""
         return Client(Profile.read({"POLYSHARE_CONFIG": str(self.layout.profile)}))

@@ -20,7 +20,7 @@ from polyshare.ports import Bucket
 from polyshare.stack.listening import answers
 from polyshare.store.keys import Key, StaticCredentials
 from polyshare.store.s3 import S3Store
-from tests.support.ledger_world import free_port
+from tests.support.http_server import free_port
 from tests.support.world import STORE_ROLE
 
 ROOT_KEY = ("root-access", "root-secret")

@@ -19,7 +19,7 @@ from joserfc.jwk import ECKey, KeySet
 
 from polyshare.events import ASSET_REGISTERED, Event
 from polyshare.web.access.auth import AUDIENCE
-from tests.support.ledger_world import free_port
+from tests.support.http_server import free_port
 
 ISSUER, TOKEN = "https://issuer.example.org", "the-platforms-own-token"
 

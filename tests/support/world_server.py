@@ -11,6 +11,7 @@ from pathlib import Path
 from polyshare.client import Client, Profile
 from polyshare.domain.assets import Caller
 from polyshare.ports import Bucket, Signed
+from tests.support.http_server import QuietHandler, running
 from tests.support.http_world import HttpWorld
 from tests.support.world import ALICE
 
@@ -26,7 +27,7 @@ class WorldServer(HttpWorld):
         self.downloaded = 0  # bytes from the store
         owner, lock = self, threading.Lock()
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             protocol_version = "HTTP/1.1"
             disable_nagle_algorithm = True
 
@@ -41,9 +42,6 @@ class WorldServer(HttpWorld):
                 self.wfile.write(data)
 
             do_POST = do_PUT = do_GET
-
-            def log_message(self, *arguments: object) -> None:
-                pass
 
         self.http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.http.daemon_threads = True
@@ -91,9 +89,5 @@ class WorldServer(HttpWorld):
 @contextmanager
 def serving(folder: Path) -> Iterator[WorldServer]:
     server = WorldServer(folder)
-    threading.Thread(target=server.http.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
-    try:
+    with running(server.http):
         yield server
-    finally:
-        server.http.shutdown()
-        server.http.server_close()

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import json
-import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +17,7 @@ from polyshare.catalogue import outbox, tables
 from polyshare.errors import Invalid, Unavailable
 from polyshare.events import BrokerBus, Event
 from polyshare.settings import function_url
+from tests.support.http_server import QuietHandler, listening
 from tests.support.http_world import EVENT_TOKEN, HttpWorld, Reply
 from tests.support.paths import ROOT
 
@@ -179,7 +178,7 @@ def ingress(status: int) -> Iterator[tuple[str, list[dict[str, Any]]]]:
     """A broker's ingress; yields its URL and the list of received documents."""
     took = []
 
-    class Ingress(BaseHTTPRequestHandler):
+    class Ingress(QuietHandler):
         def do_POST(self) -> None:
             assert "authorization" not in self.headers
             took.append(json.loads(self.rfile.read(int(self.headers["content-length"]))))
@@ -187,17 +186,8 @@ def ingress(status: int) -> Iterator[tuple[str, list[dict[str, Any]]]]:
             self.send_header("content-length", "0")
             self.end_headers()
 
-        def log_message(self, *args: object) -> None: ...
-
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Ingress)
-    thread = threading.Thread(target=server.serve_forever, daemon=True)
-    thread.start()
-    try:
-        yield f"http://127.0.0.1:{server.server_port}/polyshare/polyshare", took
-    finally:
-        server.shutdown()
-        server.server_close()
-        thread.join()
+    with listening(Ingress) as url:
+        yield f"{url}/polyshare/polyshare", took
 
 
 def test_broker_bus_signs_events_and_coalesces_wake_ups() -> None:

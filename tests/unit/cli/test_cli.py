@@ -6,9 +6,7 @@ import json
 import os
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import click
@@ -21,6 +19,7 @@ from polyshare.cli.output import Output
 from polyshare.cli.register.add import pairs
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
+from tests.support.http_server import QuietHandler, listening
 from tests.support.paths import ROOT
 
 
@@ -210,7 +209,7 @@ def test_inbox_credentials_support_aws_credential_process(
 ) -> None:
     key = {name: name for name in ("endpoint", "region", "bucket", "prefix", "access_key", "secret_key")}
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def do_POST(self) -> None:
             body = json.dumps(key).encode()
             self.send_response(200)
@@ -219,12 +218,8 @@ def test_inbox_credentials_support_aws_credential_process(
             self.end_headers()
             self.wfile.write(body)
 
-        def log_message(self, *_: object) -> None:
-            pass
-
-    with HTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        monkeypatch.setenv("POLYSHARE_URL", f"http://127.0.0.1:{server.server_port}/{{function}}")
+    with listening(Handler) as url:
+        monkeypatch.setenv("POLYSHARE_URL", f"{url}/{{function}}")
         assert main(["inbox", "credentials", "--process"]) == 0
         assert json.loads(capsys.readouterr().out) == {
             "Version": 1,
@@ -237,4 +232,3 @@ def test_inbox_credentials_support_aws_credential_process(
         assert (given["SessionToken"], given["Expiration"]) == ("token", "2027-01-15T08:00:00Z")
         assert main(["inbox", "credentials"]) == 0
         assert "AWS_SESSION_TOKEN" in capsys.readouterr().out
-        server.shutdown()

@@ -16,6 +16,7 @@ import pytest
 
 from polyshare.client import Client, Profile
 from polyshare.domain.hashing import hash_bytes, part_count
+from tests.support.http_server import QuietHandler
 
 
 class Server:
@@ -27,7 +28,7 @@ class Server:
         self.lock = threading.Lock()
         owner = self
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             protocol_version = "HTTP/1.1"
 
             def _take(self) -> None:
@@ -38,9 +39,6 @@ class Server:
                 (fault or owner.answer)(self, body)
 
             do_GET = do_PUT = do_POST = _take
-
-            def log_message(self, *arguments: object) -> None:
-                pass
 
         self.http = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.http.daemon_threads = True

@@ -7,13 +7,14 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import ThreadingHTTPServer
 from typing import Any
 
 import pytest
 
 from polyshare.errors import Misconfigured, Mismatch, Unavailable
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc
+from tests.support.http_server import QuietHandler
 
 
 class Node(ThreadingHTTPServer):
@@ -48,7 +49,7 @@ class Node(ThreadingHTTPServer):
         return {"id": call["id"], "result": known.get(call["method"], self.name)}
 
 
-class _NodeHandler(BaseHTTPRequestHandler):
+class _NodeHandler(QuietHandler):
     def do_POST(self) -> None:
         node: Node = self.server  # type: ignore[assignment]
         body = json.loads(self.rfile.read(int(self.headers["content-length"])))
@@ -59,8 +60,6 @@ class _NodeHandler(BaseHTTPRequestHandler):
         self.send_header("content-length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
-
-    def log_message(self, format: str, *args: Any) -> None: ...
 
 
 @pytest.fixture

@@ -3,22 +3,21 @@
 from __future__ import annotations
 
 import json
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
 from polyshare.errors import Misconfigured, NotFound, Unavailable
 from polyshare.sandbox import environment, image_tags
+from tests.support.http_server import QuietHandler, listening
 
 DIGEST = "sha256:" + "ab" * 32
 BASIC = "Basic bWU6czNjcmV0"  # me:s3cret
 
 
-class Handler(BaseHTTPRequestHandler):
+class Handler(QuietHandler):
     def do_HEAD(self) -> None:
         host = f"http://127.0.0.1:{self.server.server_address[1]}"  # type: ignore[misc]
         if self.path.startswith("/v2/slow/"):
@@ -54,17 +53,11 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(b'{"token": "%s"}' % (b"mine" if self.headers.get("Authorization") == BASIC else b"anonymous"))
 
-    def log_message(self, *_: object) -> None:
-        pass
-
 
 @pytest.fixture
 def host() -> Iterator[str]:
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    yield f"127.0.0.1:{server.server_address[1]}"
-    server.shutdown()
-    server.server_close()
+    with listening(Handler) as url:
+        yield url.removeprefix("http://")
 
 
 def test_tag_is_pinned_by_manifest_digest(host: str) -> None:

@@ -8,7 +8,7 @@ import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import HTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +20,7 @@ from polyshare.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 from polyshare.web.access.auth import AUDIENCE, Authenticator, Issuer
 from polyshare.web.access.callers import caller_of
+from tests.support.http_server import QuietHandler
 from tests.support.http_world import ISSUER, HttpWorld
 from tests.support.world import ALICE
 
@@ -207,7 +208,7 @@ class LocalIssuer:
         self.answers.set()
         outer = self
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             def do_GET(self) -> None:
                 outer.answers.wait(30)
                 outer.key_requests += self.path == "/keys"
@@ -219,9 +220,6 @@ class LocalIssuer:
                 self.send_response(200 if outer.keys else 500)
                 self.end_headers()
                 self.wfile.write(json.dumps(found).encode())
-
-            def log_message(self, *args: object) -> None:
-                pass
 
         self.server = HTTPServer(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server.server_port}"

@@ -27,7 +27,7 @@ DOCUMENT = openapi.document()
 EXAMPLES = [
     (function, path.stem)
     for function in openapi.API
-    if function != "mlaas"  # covered by tests/unit/operations/compat/test_mlaas.py
+    if function != "mlaas"  # covered by tests/unit/operations/test_mlaas.py
     for path in sorted((openapi.REQUESTS / function).iterdir())
 ]
 ROUTES = {
@@ -66,10 +66,10 @@ def prepared(tmp_path: Path) -> Prepared:
 @pytest.fixture(scope="module")
 def unchanged(tmp_path_factory: pytest.TempPathFactory) -> Prepared:
     """For requests that only read."""
-    return prepare(tmp_path_factory.mktemp("unchanged"))
+    return prepare(tmp_path_factory.mktemp("unchanged"), with_translations=True)
 
 
-def prepare(folder: Path) -> Prepared:
+def prepare(folder: Path, *, with_translations: bool = False) -> Prepared:
     http = HttpWorld(folder)
     world = http.world
     digits = world.dataset({"train/a.csv": b"1,2\n", "test/b.csv": b"3,4\n"}, name="digits")
@@ -81,8 +81,9 @@ def prepare(folder: Path) -> Prepared:
     assert http.call("query_status", "GET", f"/{classifier.id}").json["state"] == "trained"
     imported = world.imported(name="imported", metadata={"framework": "scikit-learn"}, trained_on=[digits.id])
     assert imported.name == "imported"
-    world.imported({"model.onnx": b"onnx"}, name="served")
-    world.model(digits.id, name="translated", parameters={"framework": "scikit-learn"})
+    if with_translations:
+        world.imported({"model.onnx": b"onnx"}, name="served")
+        world.model(digits.id, name="translated", parameters={"framework": "scikit-learn"})
     world.settle()
     upload = {}
     flowers = openapi.example("register_dataset", "post")

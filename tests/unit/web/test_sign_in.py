@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
-from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
 from urllib.parse import parse_qsl
@@ -19,7 +18,7 @@ from polyshare.client.auth.device_flow import sign_in
 from polyshare.errors import Unauthenticated
 from polyshare.operations.pages import sessions
 from polyshare.operations.pages import sign_in as links
-from tests.support.http_server import listening
+from tests.support.http_server import QuietHandler, listening
 from tests.support.http_world import HttpWorld, Reply
 
 GROUPS = [f"department-{number}" for number in range(500)]
@@ -67,7 +66,7 @@ class Issuer:
 def issuer(tmp_path: Path) -> Iterator[Issuer]:
     issuer = Issuer(HttpWorld(tmp_path))
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def do_POST(self) -> None:
             form = dict(parse_qsl(self.rfile.read(int(self.headers.get("content-length", 0))).decode()))
             answer = issuer.answer(self.path, form)
@@ -76,9 +75,6 @@ def issuer(tmp_path: Path) -> Iterator[Issuer]:
             self.wfile.write(json.dumps(answer).encode())
 
         do_GET = do_POST
-
-        def log_message(self, *_: object) -> None:
-            pass
 
     with listening(Handler) as issuer.url:
         more = {"oidc_client": "page", "oidc_scope": "groups", "public_url": "https://models.example.org/{function}"}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import Any
 
@@ -13,10 +12,10 @@ import pytest
 from polyshare.cli import main
 from polyshare.client.auth.device_flow import Session
 from polyshare.client.profile import Profile, read_profile, save_profile
-from tests.support.http_server import listening
+from tests.support.http_server import QuietHandler, listening
 
 
-class Issuer(BaseHTTPRequestHandler):
+class Issuer(QuietHandler):
     def do_GET(self) -> None:
         trust = {"chain_id": 1, "registry": "0x" + "11" * 20, "definitions": {}, "rpc": None}
         self._answer({"token_endpoint": f"http://{self.headers['host']}/token", **trust})
@@ -31,9 +30,6 @@ class Issuer(BaseHTTPRequestHandler):
         self.send_header("content-length", str(len(data)))
         self.end_headers()
         self.wfile.write(data)
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 @pytest.fixture

@@ -16,6 +16,7 @@ from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
 from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signature_line
 from tests.fakes.ledger_state import header_of
+from tests.support.http_server import running
 
 
 def test_growing_tree_has_the_root_and_the_proofs_of_rfc_6962() -> None:
@@ -64,11 +65,9 @@ def test_half_a_header_of_a_crash_is_overwritten(tmp_path: Path) -> None:
 @contextmanager
 def witnessed(log: HeaderLog, signer: Signer) -> Iterator[None]:
     """Serve a witness, and have the log ask it."""
-    with serve(signer, "127.0.0.1", 0) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        log.set_witnesses([Witness(f"http://127.0.0.1:{server.server_port}", signer.key)])
+    with running(serve(signer, "127.0.0.1", 0)) as url:
+        log.set_witnesses([Witness(url, signer.key)])
         yield
-        server.shutdown()
 
 
 @pytest.mark.parametrize("more", ["signatures", "digits"])

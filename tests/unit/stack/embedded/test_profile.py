@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import time
-from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 import pytest
@@ -20,7 +19,7 @@ from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.web.access.auth import Authenticator, Issuer
-from tests.support.http_server import listening
+from tests.support.http_server import QuietHandler, listening
 
 ISSUER = "http://127.0.0.1:8080/issuer"
 
@@ -95,14 +94,11 @@ def test_new_login_keeps_the_signers_that_the_user_trusts(layout: Layout, tmp_pa
 
 
 def test_login_to_a_remote_registry_saves_url_and_token(layout: Layout, tmp_path: Path) -> None:
-    class WithoutIssuer(BaseHTTPRequestHandler):
+    class WithoutIssuer(QuietHandler):
         def do_GET(self) -> None:
             self.send_response(200)
             self.end_headers()
             self.wfile.write(b'{"authority": "", "ledger": {}}')
-
-        def log_message(self, *_: object) -> None:
-            pass
 
     with listening(WithoutIssuer) as url:
         arguments = ["--url", url, "--organisation", "acme", "--json"]
