@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import re
 import shutil
 import signal
 import sys
@@ -39,6 +40,7 @@ hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None)
 hypothesis.settings.load_profile("seeded")
 
 
+ALL_SLOW = re.compile(r"(?m)^pytestmark = \[?\s*pytest\.mark\.(slow|exhaustive)")
 DATABASES = ["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)]
 
 
@@ -55,6 +57,14 @@ def pytest_itemcollected(item: pytest.Function) -> None:
         item.add_marker(pytest.mark.slow)
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """The quick tests skip the files that are slow as a whole, whose imports take each worker many seconds."""
+    is_quick_run = config.option.markexpr.startswith("not slow")
+    if is_quick_run and collection_path.match("test_*.py") and ALL_SLOW.search(collection_path.read_text("utf-8")):
+        return True
+    return None
+
+
 def pytest_collection_finish() -> None:
     """Keep the garbage collector away from the imported modules: each full collection would take a second."""
     gc.freeze()
@@ -68,12 +78,8 @@ def stack(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mach
     are not limited, because generated requests have many.
     """
     settings = {"POLYSHARE_HUNG_SECONDS": "86400", "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0"}
-    machine = Machine(tmp_path_factory.mktemp("stack"), **settings)
-    try:
-        machine.up()
+    with Machine(tmp_path_factory.mktemp("stack"), **settings).running() as machine:
         yield machine
-    finally:
-        machine.clean()
 
 
 @pytest.fixture(scope="module")
