@@ -6,6 +6,8 @@ A translator's translate.py ends in `harness.translate(convert)`, its predict.py
 from __future__ import annotations
 
 import argparse
+import atexit
+import gc
 import json
 import sys
 import time
@@ -26,6 +28,9 @@ _PAUSE = 0.01  # seconds between checks for new inputs
 
 class Unsupported(Exception):
     """The model can't be translated; the message says why and what to change."""
+
+
+atexit.register(gc.freeze)  # with a framework loaded, the last garbage collection would take half a second
 
 
 def translate(convert: Callable[[Path, str, dict[str, Any]], tuple[bytes, dict[str, Any]]]) -> None:
