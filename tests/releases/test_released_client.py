@@ -22,3 +22,14 @@ def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path:
         done = subprocess.run(command, env=client.environ, capture_output=True, text=True, timeout=600)
         assert done.returncode == 0, done.stdout + done.stderr
         assert "identical" in done.stdout.splitlines()
+        check_signed_training(client)
+
+
+def check_signed_training(client: Machine) -> None:
+    """The signature names the environment of the client's release, which an upgraded machine has."""
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", client.home / "key"], check=True)
+    client.polyshare("env", "install", "sklearn")
+    training = ("--dataset", "local/digits", "--image", "uv:sklearn", "--name", "signed", "--no-translate")
+    client.polyshare("model", "add", *training, "--sign", "key", "--follow")
+    client.polyshare("fetch", "local/signed", "-o", "signed")
+    assert client.json("verify", "signed")["verdict"] == "verified"

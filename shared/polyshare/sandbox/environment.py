@@ -44,7 +44,7 @@ _PINNED = re.compile(r"(uv|oci):([^@]+)@sha256:([0-9a-f]{64})")
 def resolve(reference: str, registries: str | None = None) -> str:
     """Pin an environment by its digest: `uv:sklearn` → `uv:sklearn@sha256:…`, `oci:image:tag` → `oci:image@sha256:…`.
 
-    Tags are resolved by this machine's container engine or, if `registries` is given, by their registry (registry.py).
+    Tags are resolved by this machine's container engine or, if `registries` is given, by their registry (image_tags).
     Raises Invalid on a malformed reference, NotFound if the environment does not exist, Unavailable if a tag can't be
     resolved now.
     """
@@ -84,6 +84,12 @@ def check_pull(reference: str, registries: str, permitted: Destinations) -> None
 def digest_of(reference: str) -> bytes:
     """The 32 bytes of a pinned environment's digest; raises Invalid if it isn't pinned."""
     return bytes.fromhex(_parts(reference)[2])
+
+
+def releases_with(reference: str) -> list[str]:
+    """The commits of the releases that have this pinned `uv:` environment."""
+    released = json.loads(Path(__file__).with_name("released.json").read_bytes())
+    return [commit for commit, references in released.items() if reference in references]
 
 
 def environment_folder(name: str) -> Path:
@@ -226,8 +232,7 @@ def _source(cache: Path, name: str, digest: str) -> Path:
             _keep_source(cache, name)
     if not _is_intact(folder, digest):
         reference = f"uv:{name}@sha256:{digest}"
-        released = json.loads(Path(__file__).with_name("released.json").read_bytes())
-        release = " or ".join(f"release {one}" for one in released if reference in released[one]) or "that release"
+        release = " or ".join(f"release {one}" for one in releases_with(reference)) or "that release"
         raise Unavailable(
             f"{reference} is of another release, and its files are not on this machine: run "
             f"`polyshare env install {name}` of {release} here, or copy {folder} from a machine that has it"

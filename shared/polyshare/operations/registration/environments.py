@@ -21,24 +21,34 @@ _REGISTRY_SECONDS = 5.0
 def pin(ports: Ports, caller: Caller, image: str) -> str:
     """Resolve an image to a pinned environment, see `sandbox.environment.resolve`.
 
-    Environments of earlier releases remain valid if an asset or a reservation of the caller's organisations uses them.
+    The environments of earlier releases remain valid: their clients name them by digest when they sign a training.
+    So does any other that an asset or a reservation of the caller's organisations uses.
     """
+    # This file imports the sandbox late because it loads httpx, which slows the start of a function.
+    from polyshare.sandbox.environment import releases_with
+
     try:
         return pin_current(ports, image)
     except NotFound:
-        known = assets.c.request["environment"], assets.c.request["details"]["image"]  # of a job, of a reservation
-        used = sa.select(assets.c.id).where(
-            assets.c.organisation.in_(caller.organisations), sa.or_(*(name.as_string() == image for name in known))
-        )
-        with ports.catalogue.reading() as connection:
-            if "@sha256:" not in image or connection.execute(used.limit(1)).first() is None:
-                raise
-        return image
+        if "@sha256:" in image and _is_used(ports, caller, image):
+            return image
+        if not releases_with(image):
+            raise
+    check_published(ports.settings, image)
+    return image
+
+
+def _is_used(ports: Ports, caller: Caller, image: str) -> bool:
+    known = assets.c.request["environment"], assets.c.request["details"]["image"]  # of a job, of a reservation
+    used = sa.select(assets.c.id).where(
+        assets.c.organisation.in_(caller.organisations), sa.or_(*(name.as_string() == image for name in known))
+    )
+    with ports.catalogue.reading() as connection:
+        return connection.execute(used.limit(1)).first() is not None
 
 
 def pin_current(ports: Ports, image: str) -> str:
     """As `pin`, without the environments of earlier releases. Raises Invalid for a registry that is not permitted."""
-    # This file imports the sandbox late because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.environment import check_pull, resolve
 
     if ports.settings.image_registries is None:

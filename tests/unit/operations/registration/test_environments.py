@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from http.server import BaseHTTPRequestHandler
 
 import pytest
@@ -14,6 +15,7 @@ from polyshare.operations.registration.environments import pin
 from polyshare.operations.registration.reserve import reserve
 from polyshare.sandbox.environment import resolve
 from tests.support.http_server import listening
+from tests.support.paths import ROOT
 from tests.support.world import ALICE, CAROL, World
 
 EARLIER = "uv:sklearn@sha256:" + "0" * 64
@@ -89,3 +91,15 @@ def test_a_model_says_why_a_cluster_cannot_translate_it(images, present, missing
     world.settle()
     (stage,) = world.rows(sa.select(stages).where(stages.c.asset == model.id, stages.c.stage == "not translated"))
     assert stage.detail.endswith(f"`infra/images/build.sh uv:{missing} {prefix}`")
+
+
+def test_environment_of_a_release_is_accepted_but_no_other_digest():
+    """A released client names it when it signs a training."""
+    world = World()
+    dataset = world.dataset().id
+    released = json.loads((ROOT / "shared/polyshare/sandbox/released.json").read_bytes())["c5caf86"]
+    sklearn = next(one for one in released if one.startswith("uv:sklearn@"))
+    model = world.model(dataset, image=sklearn)
+    assert world.get("fetch_asset", f"/{model.id}").request.request["environment"] == sklearn
+    with pytest.raises(NotFound, match="not in this installation"):
+        world.model(dataset, image="uv:sklearn@sha256:" + "0" * 64)
