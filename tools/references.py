@@ -89,7 +89,8 @@ def _python() -> Iterator[str]:
         for method in methods:
             yield from _function(method, method.node.name)
     yield "## AsyncClient"
-    absent = " and ".join(f"`{name}`" for name in dir(Client) if name[0] != "_" and not hasattr(AsyncClient, name))
+    public = [name for name, _ in inspect.getmembers(Client, inspect.isfunction) if not name.startswith("_")]
+    absent = " and ".join(f"`{name}`" for name in public if not hasattr(AsyncClient, name))
     yield (
         f"`polyshare.AsyncClient` has the constructor and the methods of `Client`, except {absent}. Each call runs in "
         "its own thread, and cancelling it interrupts its requests. `records` reads all pages before it returns."

@@ -21,7 +21,7 @@ def test_references_are_up_to_date(columns: str, monkeypatch: pytest.MonkeyPatch
 
 def test_every_method_of_the_client_is_listed() -> None:
     listed = {one.node.name for _, _, methods in references.topics() for one in methods}
-    assert {name for name in dir(Client) if not name.startswith("_")} == {*listed, "close"}
+    assert {name for name in dir(Client) if not name.startswith("_")} == {*listed, "close", "profile"}
 
 
 def test_every_function_and_argument_is_described() -> None:

@@ -14,7 +14,6 @@ import sys
 from collections.abc import Sequence
 from importlib import import_module
 from io import TextIOWrapper
-from typing import NamedTuple
 
 import click
 
@@ -162,34 +161,26 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # the reader of our output closed it
         return FAILED
+    except click.ClickException as error:
+        return _fail(as_json, "invalid", error.format_message(), FAILED)
+    except (Unavailable, Undecided, Misconfigured) as error:
+        return _fail(as_json, error.slug, error.message, UNDECIDED)
+    except PolyshareError as error:
+        return _fail(as_json, error.slug, error.message, FAILED)
+    except ModuleNotFoundError as error:
+        return _fail(as_json, "missing-extra", _missing_extra(arguments, error), UNDECIDED)
     except Exception as error:
-        failure = _failure_of(error, arguments)
-        if failure.slug in ("system", "internal") and os.environ.get("POLYSHARE_DEBUG"):
+        if os.environ.get("POLYSHARE_DEBUG"):
             raise
-        _print_failure(failure, as_json)
-        return failure.exit_code
+        return _fail_unexpectedly(as_json, error)
 
 
-class _Failure(NamedTuple):
-    slug: str
-    message: str
-    exit_code: int
-
-
-def _failure_of(error: Exception, arguments: Sequence[str]) -> _Failure:
-    if isinstance(error, click.ClickException):
-        return _Failure("invalid", error.format_message(), FAILED)
-    if isinstance(error, Unavailable | Undecided | Misconfigured):
-        return _Failure(error.slug, error.message, UNDECIDED)
-    if isinstance(error, PolyshareError):
-        return _Failure(error.slug, error.message, FAILED)
-    if isinstance(error, ModuleNotFoundError):
-        return _Failure("missing-extra", _missing_extra(arguments, error), UNDECIDED)
+def _fail_unexpectedly(as_json: bool, error: Exception) -> int:
     if isinstance(error, OSError):
         where = f"{error.filename}: " if error.filename else ""
-        return _Failure("system", f"{where}{error.strerror or error}", FAILED)
+        return _fail(as_json, "system", f"{where}{error.strerror or error}", FAILED)
     message = f"unexpected {type(error).__name__}: {error}; set POLYSHARE_DEBUG=1 to see the traceback"
-    return _Failure("internal", message, FAILED)
+    return _fail(as_json, "internal", message, FAILED)
 
 
 def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
@@ -205,13 +196,14 @@ def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
     return f"`polyshare {command}` needs the package {error.name}: run  pip install 'polyshare[{extra}]'"
 
 
-def _print_failure(failure: _Failure, as_json: bool) -> None:
+def _fail(as_json: bool, slug: str, message: str, code: int) -> int:
     if as_json:
-        _echo_error(failure.slug, failure.message)
-    first, *more = failure.message.split("\n")
+        _echo_error(slug, message)
+    first, *more = message.split("\n")
     echo(f"{style('error', fg='red', bold=True)}: {first}", err=True)
     for line in more:
         echo(f"  {line}", err=True)
+    return code
 
 
 def _echo_error(slug: str, message: str) -> None:

@@ -81,11 +81,19 @@ class Client:
         A token replaces the profile's user. With `cache`, `fetch` keeps files in your cache folder, and downloads them
         only once. It still asks the registry whether you can read the asset, and whether it is revoked.
         """
-        self.profile = profile or (Profile(url, token) if url else Profile.read())
-        if token and token.strip() != self.profile.token:
-            self.profile = replace(self.profile, token=token, organisation=None, renewal={}, path=None)
-        self._connection = Connection(self.profile, Cache.of_user() if cache else None)
+        profile = profile or (Profile(url, token) if url else Profile.read())
+        if token and token.strip() != profile.token:
+            profile = replace(profile, token=token, organisation=None, renewal={}, path=None)
+        self._connection = Connection(profile, Cache.of_user() if cache else None)
         self._endpoint = self._connection.endpoint
+
+    @property
+    def profile(self) -> Profile:
+        return self._connection.profile
+
+    @profile.setter
+    def profile(self, profile: Profile) -> None:
+        self._connection.profile = profile
 
     def __enter__(self) -> Self:
         return self

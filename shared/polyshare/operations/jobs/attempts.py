@@ -126,7 +126,7 @@ def _most_seconds(ports: Ports, asset: Asset) -> float:
 
 
 def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, str]:
-    """What the job needs from its runner: see jobs.job.Job."""
+    """What the job needs from its runner: see domain.job.Job."""
     request = asset.request or {}
     chosen, estimates = request.get("limits") or {}, job_limits.estimates(connection, asset.id)
     maxima = job_limits.maxima(ports.settings, row.action)

@@ -100,7 +100,7 @@ class ApiFunction(Function):
         """The parsed query string. Raises Invalid."""
         return read_query(route.query, request.query_params.multi_items())
 
-    def as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
+    def body_as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
         """The body of a request as JSON. Raises Invalid."""
         return json_body(body, headers)
 
@@ -151,7 +151,7 @@ class ApiFunction(Function):
         elif route.body is not None:
             is_known = call.caller.subject or call.token
             body = await read_body(request, LARGEST_BODY if is_known else LARGEST_ANONYMOUS)
-            decoded = api.decode(self.as_json(body, call.headers), route.body)
+            decoded = api.decode(self.body_as_json(body, call.headers), route.body)
             answer = await in_thread(partial(route.handler, replace(call, body=decoded)))
         elif inspect.iscoroutinefunction(route.handler):
             answer = await route.handler(call)

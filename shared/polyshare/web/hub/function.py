@@ -72,7 +72,7 @@ class HubFunction(ApiFunction):
             lists.setdefault(name, []).append(item)
         return read_query(route.query, ((name, ",".join(items)) for name, items in lists.items()))
 
-    def as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
+    def body_as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
         return json_or_form_body(body, headers)
 
     def refuse(self, request: Request, error: PolyshareError) -> Response:

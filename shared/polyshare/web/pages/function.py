@@ -41,7 +41,7 @@ class PageFunction(ApiFunction):
         """Browsers also send the empty fields of a form."""
         return read_query(route.query, request.query_params.multi_items(), allow_empty=True)
 
-    def as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
+    def body_as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
         return json_or_form_body(body, headers)
 
     async def render(self, request: Request, answer: Answer) -> Response:

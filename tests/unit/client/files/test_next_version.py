@@ -2,12 +2,14 @@
 
 import json
 from base64 import b64encode
+from dataclasses import replace
 
 import pytest
 
 from polyshare.cli import main
 from polyshare.client.registration.next_metadata import fields_of
 from polyshare.disk import packs
+from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
@@ -134,3 +136,10 @@ def test_empty_folders_are_named(alice, source):
     write(source, {"train/cat/a": "1", "train/emu/.gitkeep": ""})
     alice.add_dataset(source, exclude=["excluded"], progress=(progress := Meanwhile()))
     assert "an asset has only files: empty, train/dog, train/emu\n" in progress.notes
+
+
+def test_a_client_registers_for_the_organisation_of_its_assigned_profile(server, tmp_path):
+    (tmp_path / "rows.csv").write_text("a\n1\n")
+    with server.client(Caller("both", {"acme": Role.PUBLISHER, "lab": Role.PUBLISHER})) as client:
+        client.profile = replace(client.profile, organisation="lab")
+        assert client.add_dataset(tmp_path / "rows.csv", name="rows").organisation == "lab"
