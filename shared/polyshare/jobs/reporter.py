@@ -71,7 +71,8 @@ class Reporter:
         last = time.monotonic()
         with self._changed:
             while not self._ahead and not self._over:
-                left = last + (_LOG_SECONDS if self._news else _HEARTBEAT_SECONDS) - time.monotonic()
+                interval = _LOG_SECONDS if self._news else _HEARTBEAT_SECONDS
+                left = last + interval - time.monotonic()
                 if left <= 0:
                     break
                 self._changed.wait(left)

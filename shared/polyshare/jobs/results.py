@@ -10,6 +10,7 @@ from typing import Any
 
 from polyshare.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
 from polyshare.domain.metrics import as_field, flatten
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
 from polyshare.jobs.contract import Layout
@@ -85,8 +86,7 @@ def _metrics(layout: Layout) -> dict[str, Scalar]:
 
 
 def _some(names: list[str]) -> str:
-    first = ", ".join(printable(name)[:50] for name in names[:15])
-    return first + (f" and {len(names) - 15} more" if names[15:] else "")
+    return few([printable(name)[:50] for name in names], 15)
 
 
 def _object(folder: Path, name: str) -> dict[str, Any]:

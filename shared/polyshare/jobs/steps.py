@@ -15,6 +15,7 @@ import httpx
 from polyshare.api import JobDocument
 from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Unavailable, printable
 from polyshare.jobs import contract, files, outputs, packages, results, sizing
 from polyshare.jobs.ingest import ingest
@@ -314,7 +315,10 @@ class _Attempt:
         except pipeline.TranslationFailed as error:
             folder = work / "report"
             folder.mkdir()
-            for path in (*work.glob("*.log"), *([error.report] if error.report else [])):
+            kept = list(work.glob("*.log"))
+            if error.report:
+                kept.append(error.report)
+            for path in kept:
                 path.rename(folder / path.name)
             report = self._publish(folder, "there is no report") if any(folder.iterdir()) else []
             return self.failure(error.message, report)
@@ -402,8 +406,7 @@ class _Attempt:
         if not found:
             raise Invalid(missing)
         if renamed := [f"{output.original[:100]!r} to {output.path[:100]!r}" for output in found if output.original]:
-            some = ", ".join(renamed[:3]) + (f" and {len(renamed) - 3} more" if renamed[3:] else "")
-            self._record.warnings = (*self._record.warnings, f"renamed for other systems: {some}")
+            self._record.warnings = (*self._record.warnings, f"renamed for other systems: {few(renamed, 3)}")
         entries = list(outputs.manifest(folder, found).entries)
         if self._stopped():
             raise Fenced("the job was cancelled")

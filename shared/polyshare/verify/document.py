@@ -152,11 +152,11 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     if "environment" in request:
         found["environment"] = str(request["environment"]).partition("@")[0]
     known = {relative.address: relative for relative in document.lineage}
-    own = known.get(document.address)
-    for role, address in zip(own.roles, own.parents, strict=True) if own else ():
-        parent = known.get(address)
-        named = f"{parent.organisation}/{parent.name}@{parent.version}" if parent and parent.name else address
-        found[f"input {role}"] = named
+    if own := known.get(document.address):
+        for role, address in zip(own.roles, own.parents, strict=True):
+            parent = known.get(address)
+            named = f"{parent.organisation}/{parent.name}@{parent.version}" if parent and parent.name else address
+            found[f"input {role}"] = named
     if document.request is not None and document.result is None:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()

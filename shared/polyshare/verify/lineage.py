@@ -60,7 +60,8 @@ def ancestors_of(record: Record, pinned: TrustRoot, read: Read, relatives: Seque
             state = read(address) if len(found) < MOST_ANCESTORS else AssetState(b"", bytes(32), bytes(32), 0)
             parent = _ancestor(state, address, pinned)
             found[address] = Ancestor(address, state, parent, known.get("0x" + address.hex()))
-            ahead += parent.parents if isinstance(parent, Record) else ()
+            if isinstance(parent, Record):
+                ahead += parent.parents
     return list(found.values())
 
 

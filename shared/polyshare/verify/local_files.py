@@ -16,6 +16,7 @@ from polyshare.disk.scan import scan
 from polyshare.domain import decoding
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, content_root
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.ports import LARGEST_DOCUMENT
 from polyshare.verify.document import (
@@ -133,11 +134,11 @@ class _Comparison:
         """The reasons why these are not the asset's files. With `partial`, files may be missing."""
         found = []
         if self.changed:
-            found.append(f"changed since registration: {_few(self.changed)}")
+            found.append(f"changed since registration: {few(self.changed)}")
         if self.missing and not partial:
-            found.append(f"missing, or not a regular file: {_few(self.missing)}")
+            found.append(f"missing, or not a regular file: {few(self.missing)}")
         if self.extra:
-            found.append(f"not files of the asset: {_few(self.extra)}; remove them, or verify single files")
+            found.append(f"not files of the asset: {few(self.extra)}; remove them, or verify single files")
         if not self.present and not found:
             found.append("none of the asset's files are here")
         return found
@@ -185,7 +186,9 @@ def _matching(
     total = sealed_count(document) if content is not None and content.total is not None else listed
     if total != checked:
         others = "any others" if total is None else f"{total - checked} others"
-        detail += f"; {others} of the asset were not checked" + (f": {_few(missing)}" if missing else "")
+        detail += f"; {others} of the asset were not checked"
+        if missing:
+            detail += f": {few(missing)}"
     return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)], partial=total != checked)
 
 
@@ -296,7 +299,3 @@ def _below(folder: Path) -> tuple[dict[str, str], list[str]]:
 
 def _count(files: int) -> str:
     return "1 file" if files == 1 else f"{files} files"
-
-
-def _few(paths: Sequence[str]) -> str:
-    return ", ".join(paths[:5]) + (f" and {len(paths) - 5} more" if len(paths) > 5 else "")

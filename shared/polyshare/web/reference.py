@@ -38,4 +38,5 @@ def _document() -> dict[str, Any]:
     """The repository's docs/openapi.json. The wheel has it inside the package."""
     package = Path(__file__).parents[1]
     packaged = package / "openapi.json"
-    return dict(json.loads((packaged if packaged.is_file() else package.parents[1] / "docs/openapi.json").read_bytes()))
+    file = packaged if packaged.is_file() else package.parents[1] / "docs/openapi.json"
+    return dict(json.loads(file.read_bytes()))

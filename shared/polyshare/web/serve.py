@@ -77,7 +77,8 @@ def source(function: str) -> Path:
     """A function's handler, in the repository's folder functions/. The wheel has that folder inside the package."""
     package = Path(__file__).parents[1]
     packaged = package / "functions"
-    return (packaged if packaged.is_dir() else package.parents[1] / "functions") / function / "handler.py"
+    folder = packaged if packaged.is_dir() else package.parents[1] / "functions"
+    return folder / function / "handler.py"
 
 
 def _port() -> int:

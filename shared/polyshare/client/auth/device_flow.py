@@ -46,7 +46,8 @@ def _confirmed(issuer: str, client: str, scope: str, show: Callable[[str, str], 
         except oidc.Refused as error:
             if error.code not in ("authorization_pending", "slow_down"):
                 raise
-            pause += 5 if error.code == "slow_down" else 0
+            if error.code == "slow_down":
+                pause += 5
     raise Unauthenticated("nobody confirmed the code in time: run polyshare login again")
 
 

@@ -65,7 +65,8 @@ def manifest(client: Client, ref: str) -> str:
     """A manifest of KServe that serves a model's ONNX translation."""
     document, name = _translated(client, ref)
     short = re.sub("[^a-z0-9-]", "-", name)
-    short = ("" if short[0].isalpha() else "model-") + short  # KServe's names begin with a letter
+    if not short[0].isalpha():  # KServe's names begin with a letter
+        short = f"model-{short}"
     quoted = short if yaml.safe_load(short) == short and len(short) > 1 else f'"{short}"'  # such as no, null or y
     url = f"{function_url(client.profile.url, 'fetch_asset').rstrip('/')}/{document.id}/triton/{short}.tar"
     return f"""\

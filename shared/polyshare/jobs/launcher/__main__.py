@@ -32,7 +32,8 @@ def _source_command(code: Path, program: Path) -> list[str]:
     everything = arguments.as_sagemaker(parameters)
     os.environ["SM_USER_ARGS"] = json.dumps(everything)
     if program.suffix == ".sh":
-        return [*([] if program.read_bytes().startswith(b"#!") else ["/bin/sh"]), str(program), *everything]
+        shell = [] if program.read_bytes().startswith(b"#!") else ["/bin/sh"]
+        return [*shell, str(program), *everything]
     chosen, unused = arguments.choose(code, program, parameters)
     if chosen not in ([], ["train"]):
         print(f"polyshare: python {shlex.join([program.name, *chosen])}", flush=True)

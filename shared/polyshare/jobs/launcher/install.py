@@ -37,8 +37,9 @@ def _check_environment() -> None:
         ("Linux on", lock["architecture"], platform.machine()),
     ]
     is_training = "SM_MODEL_DIR" in os.environ  # a translation can use a training's packages, and needs only some
-    for name, version in lock["provided"].items() if is_training else ():
-        compared.append((name, version, next((one.version for one in metadata.distributions(name=name)), "none")))
+    if is_training:
+        for name, version in lock["provided"].items():
+            compared.append((name, version, next((one.version for one in metadata.distributions(name=name)), "none")))
     for name, wanted, found in compared:
         if wanted != found:
             sys.exit(

@@ -46,8 +46,10 @@ def restore_visibilities(connection: sa.Connection) -> None:
 
 def wider_translations(connection: sa.Connection, model: Asset, now: float) -> dict[str, str]:
     """The translations that were published or shared on their own, with the readers that the model lacks."""
+    if model.visibility == Visibility.PUBLIC:
+        return {}
     found = {}
-    for one in translations_of(connection, model.id) if model.visibility != Visibility.PUBLIC else ():
+    for one in translations_of(connection, model.id):
         readers = sorted(_partners(connection, one, now) - _partners(connection, model, now))
         if one.access == Access.OWN and one.visibility.exceeds(model.visibility):
             readers.insert(0, "everybody" if one.visibility == Visibility.PUBLIC else one.organisation)

@@ -77,7 +77,10 @@ def look_if_due(ports: Ports) -> None:
 def look_at_keys(ports: Ports, keys: Collection[str]) -> None:
     """Look at the sources that a notification's keys may complete; at all, if its format is unknown."""
     failed: PolyshareError | None = None
-    for source in dict.fromkeys(filter(None, map(completed_by, keys))) if keys else [""]:
+    completed = [source for key in keys if (source := completed_by(key))]
+    if not keys:
+        completed = [""]  # the whole inbox
+    for source in dict.fromkeys(completed):
         try:
             look(ports, source)
         except Unavailable:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from hashlib import sha256
 from tempfile import SpooledTemporaryFile
 
@@ -86,7 +86,11 @@ def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[Listed | None, Objec
     singles: dict[str, Listed] = {}
     folder = _Folder("")
     is_single = only and not only.endswith("/")
-    for item in filter(None, map(inbox.find, (only, status_key(only)))) if is_single else inbox.list(only):
+    if is_single:
+        items: Iterable[Listed] = filter(None, map(inbox.find, (only, status_key(only))))
+    else:
+        items = inbox.list(only)
+    for item in items:
         parts = item.key.split("/")
         if item.key == SINCE or (not item.size and item.key.endswith("/")):  # S3 consoles create those for folders
             continue

@@ -125,13 +125,11 @@ def queue(ports: Ports, caller: Caller) -> Queue:
     )
     with ports.catalogue.reading() as connection:
         rows = connection.execute(found).all()
-    return Queue(
-        [
-            QueuedJob(r.organisation, r.action, r.state, r.created, r.place, *((r.id, r.name) if r.shown else ()))
-            for r in rows[:_MOST_JOBS]
-        ],
-        truncated=len(rows) > _MOST_JOBS,
-    )
+    jobs_shown = []
+    for row in rows[:_MOST_JOBS]:
+        asset_and_name = (row.id, row.name) if row.shown else ()
+        jobs_shown.append(QueuedJob(row.organisation, row.action, row.state, row.created, row.place, *asset_and_name))
+    return Queue(jobs_shown, truncated=len(rows) > _MOST_JOBS)
 
 
 def _translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:

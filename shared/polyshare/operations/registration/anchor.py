@@ -220,7 +220,9 @@ class _Signer:
     def _requeue(self, transaction: sa.Row[Any], state: Literal["failed", "lost"]) -> None:
         """Make a transaction's writes pending again. Those of a failed one keep its hash, to be split in two."""
         with self._lease.transaction() as connection:
-            values: dict[str, Any] = {"state": "pending"} | ({} if state == "failed" else {"transaction": None})
+            values: dict[str, Any] = {"state": "pending"}
+            if state != "failed":
+                values["transaction"] = None
             connection.execute(
                 writes.update().where(writes.c.transaction == transaction.hash, writes.c.state == "sent").values(values)
             )

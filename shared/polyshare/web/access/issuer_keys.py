@@ -40,7 +40,8 @@ class IssuerKeys:
             if starts:
                 self._reading, self._tried, self._began = Future(), now, time.monotonic()
                 threading.Thread(target=self._refresh, args=(self._reading, now), daemon=True).start()
-            reading, until = self._reading, self._began + (_READ_SECONDS if starts and not keys else _SHARED_SECONDS)
+            patience = _READ_SECONDS if starts and not keys else _SHARED_SECONDS
+            reading, until = self._reading, self._began + patience
         if wait([reading], max(0.0, until - time.monotonic())).done and not (keys and reading.exception()):
             return reading.result()
         if keys is None:

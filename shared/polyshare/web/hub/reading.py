@@ -39,7 +39,9 @@ def tree(call: Call) -> Answer:
 def paths_info(call: Call) -> Answer:
     """Some files and folders, by their paths."""
     found, wanted = _repository(call), call.body.get("paths", [])
-    paths = [path for path in (wanted if isinstance(wanted, list) else [wanted]) if isinstance(path, str)]
+    if not isinstance(wanted, list):
+        wanted = [wanted]
+    paths = [path for path in wanted if isinstance(path, str)]
     others = set(paths) - found.files.keys()
     folders = [one for one in found.entries("", recursive=True) if one["path"] in others] if others else []
     return Answer(

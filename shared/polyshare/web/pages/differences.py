@@ -40,8 +40,9 @@ def difference(ports: Ports, caller: Caller, old: str, new: str, part: str) -> D
         before, after = (_lines(ports, side, path) for side in sides)
         if before is not None and after is not None:
             texts[path] = list(unified_diff(before, after, lineterm=""))[2:]
-    for asset in (old, new) if texts else ():
-        note_read(ports, caller, asset)
+    if texts:
+        note_read(ports, caller, old)
+        note_read(ports, caller, new)
     return Difference(changes, texts)
 
 

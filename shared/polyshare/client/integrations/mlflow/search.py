@@ -61,7 +61,12 @@ def search_versions(
 def _candidates(client: Client, clauses: _Clauses) -> Iterator[tuple[str, Model]]:
     """The models whose names match and that have a version that is not revoked, each with its name for the filter."""
     of_name = [one for one in clauses if (one["type"], one["key"]) == ("attribute", "name")]
-    values = [value for one in of_name for value in ([one["value"]] if isinstance(one["value"], str) else one["value"])]
+    values = []
+    for one in of_name:
+        if isinstance(one["value"], str):
+            values.append(one["value"])
+        else:
+            values.extend(one["value"])
     exact = next((one["value"] for one in of_name if one["comparator"] == "="), None)
     for stored, versions in _versions_by_name(client, exact).items():
         model = Model(client, stored, versions)
