@@ -40,11 +40,10 @@ test-exhaustive: setup-dev  ## the tests that are too long or too large for CI (
 
 coverage: setup-dev  ## the lines that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
 	$(BIN)/coverage erase
-	-$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 1800 $(TESTS)
-	$(BIN)/coverage combine -q
-	$(BIN)/coverage report
+	$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 1800 $(TESTS); passed=$$?; \
+	  $(BIN)/coverage combine -q && $(BIN)/coverage report && exit $$passed
 
-lint: setup-dev  ## style, types, and derived files
+lint: setup-dev  ## style, types, and the layers of imports
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy

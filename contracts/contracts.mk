@@ -1,4 +1,4 @@
-# The ledger's contracts. `make setup` installs forge and the compiler; these targets work offline.
+# The ledger's contracts. `make setup-dev` installs forge and the compiler; these targets work offline.
 FORGE := node_modules/.bin/forge
 
 contracts: .make/node  ## compile the contracts and update derived files (ABI and bytecode, test vectors, gas)

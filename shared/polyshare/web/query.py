@@ -6,7 +6,8 @@ For example:
         limit: Annotated[int, Meta(ge=0, le=100, description="maximum number of entries")] = 50
         cursor: Cursor = ""
 
-`read_query` checks the range of a number and the maximum length of a text. Other rules are only `documented`.
+`read_query` checks the range of a number and the maximum length of a text. Every number needs both `ge` and `le`.
+Other rules are only `documented`.
 """
 
 from __future__ import annotations

@@ -10,10 +10,13 @@ import signal
 import subprocess
 import threading
 import zipfile
+from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.sandbox import environment, installer
@@ -257,6 +260,24 @@ def test_lock_files_have_hashes_and_no_urls(folder: str) -> None:
     assert "://" not in text
     for entry in text.replace("\\\n", " ").splitlines():
         assert not entry.strip() or entry.startswith("#") or "--hash=sha256:" in entry, entry
+
+
+def requirements(file: Path) -> Iterator[Requirement]:
+    for line in file.read_text().splitlines():
+        text = line.partition("#")[0].strip()
+        if text.startswith("-r "):
+            yield from requirements(file.parent / text.removeprefix("-r "))
+        elif text:
+            yield Requirement(text)
+
+
+@pytest.mark.parametrize("folder", sorted(lock.parent.name for lock in ENVIRONMENTS.glob("*/requirements.txt")))
+def test_lock_meets_its_requirements(folder: str) -> None:
+    locked = versions(ENVIRONMENTS / folder / "requirements.txt")
+    for wanted in requirements(ENVIRONMENTS / folder / "requirements.in"):
+        version = locked.get(canonicalize_name(wanted.name))
+        assert version, f"{wanted} is missing: run make lock-environment NAME={folder}"
+        assert version in wanted.specifier, f"{wanted} is locked at {version}: run make lock-environment NAME={folder}"
 
 
 def test_machine_class_covers_hardware_and_python() -> None:

@@ -1,1 +1,1 @@
-"""Other tools: MLflow, fsspec, notebooks, and exported formats."""
+"""Other tools: MLflow, fsspec, and exported formats."""
