@@ -124,7 +124,7 @@ def start_runner(tmp_path: Path) -> subprocess.Popen[bytes]:
     """Start a process that runs an endless program in the sandbox. It prints a line just before."""
     (tmp_path / "model").mkdir(parents=True)
     starter = (
-        "import os, sys; from pathlib import Path; from polyshare.sandbox import bubblewrap\n"
+        "import os, sys; from pathlib import Path; from polyshare.sandbox.isolation import bubblewrap\n"
         "from polyshare.sandbox.run import *; from tests.support.sandbox_attacks import bare\n"
         f"folder = Path({str(tmp_path)!r})\n"
         "code = \"import time\\nwhile True: open('/opt/ml/model/alive', 'a').write('x'); time.sleep(.05)\"\n"
