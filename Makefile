@@ -38,9 +38,14 @@ test-slow: setup-dev  ## the tests that need servers, sandboxes or environments 
 test-exhaustive: setup-dev  ## the tests that are too long or too large for CI (TESTS=… selects some)
 	$(BIN)/pytest -m exhaustive --timeout 3600 $(TESTS)
 
+# Under coverage, another user can't write the data file, and forked processes can hang.
+UNMEASURABLE := --ignore tests/e2e/test_ordinary_user.py \
+  --deselect tests/e2e/test_working_copy.py::test_processes_fetch_into_one_folder \
+  --deselect tests/unit/sandbox/test_environment.py::test_installation_that_was_killed_leaves_nothing
+
 coverage: setup-dev  ## the lines that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
 	$(BIN)/coverage erase
-	$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 1800 $(TESTS); passed=$$?; \
+	$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 900 $(UNMEASURABLE) $(TESTS); passed=$$?; \
 	  $(BIN)/coverage combine -q && $(BIN)/coverage report && exit $$passed
 
 lint: setup-dev  ## style, types, and the layers of imports
