@@ -26,11 +26,11 @@ demo-polyglot: setup  ## compare scikit-learn, XGBoost, TensorFlow and PyTorch o
 # A file's tests share their servers, so each file goes to one worker. After a worker's crash, pytest-xdist would wait for ever
 # (pytest-xdist#784), so the run then ends.
 PYTEST := $(BIN)/pytest -n auto --dist loadfile --no-loadscope-reorder --max-worker-restart 0
-# Slow tests often wait for the processes that they start: on small machines, two workers share a core.
+# Tests often wait for the processes that they start: on small machines, two workers share a core.
 WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n)))
 
 test: .make/dev  ## the quick tests, and the main job on a real stack: under 3 minutes on 2 cores
-	$(PYTEST) -m 'not slow and not exhaustive' $(TESTS)
+	$(PYTEST) -n $(WORKERS) -m 'not slow and not exhaustive' $(TESTS)
 
 test-slow: setup-dev  ## the tests that need servers, sandboxes or environments (TESTS=… selects some)
 	$(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 $(TESTS)

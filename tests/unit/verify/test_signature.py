@@ -18,7 +18,7 @@ from polyshare.client.auth.signing import sign
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import statement as attestation_statement
-from polyshare.verify.signature import parse_key, signing_key, statement, training_root
+from polyshare.verify.signature import NAMESPACE, parse_key, signing_key, statement, training_root
 from tests.fakes.ledger import FakeLedger
 from tests.support.attacks import Case
 from tests.support.proven_world import World
@@ -129,3 +129,13 @@ def test_keys_that_fit_any_signature_are_refused(key: str) -> None:
     made = string(string(kind, point), b"polyshare", b"", b"sha512", string(kind, anything))
     with pytest.raises(Invalid):
         signing_key(base64.b64encode(b"SSHSIG\0\0\0\1" + made).decode(), b"whatever it says")
+
+
+@pytest.mark.parametrize(("kind", "namespace"), [("ed25519", "git"), ("ecdsa", NAMESPACE)])
+def test_signature_for_another_purpose_or_by_another_kind_of_key_is_refused(tmp_path, kind, namespace):
+    key = tmp_path / "key"
+    subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", "", "-f", key], check=True)
+    command = ["ssh-keygen", "-Y", "sign", "-n", namespace, "-f", key]
+    armoured = subprocess.run(command, input="statement", capture_output=True, text=True, check=True).stdout
+    with pytest.raises(Invalid, match="not an SSH signature by an Ed25519 key for polyshare"):
+        signing_key("".join(armoured.splitlines()[1:-1]), b"statement")
