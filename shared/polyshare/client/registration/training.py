@@ -82,7 +82,7 @@ def add_model(
     packed = folder.pack(sources)
     if packed is sources:
         return register(sources)
-    # Older registries refuse a program in a pack, and no field of their answer tells this from other refusals.
+    # Older registries refuse a program in a pack, and their answer has no field that identifies this cause.
     # A request that is invalid for another reason is refused again, with that reason.
     with suppress(Invalid):
         return register(packed)

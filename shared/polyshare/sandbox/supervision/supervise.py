@@ -82,7 +82,7 @@ def _kill(watched: Watched, *, waited: float) -> None:
 
 
 def _exit_verdict(code: int, last_line: str) -> Verdict:
-    """The verdict on a job that ended by itself, within its limits."""
+    """Judge a job by its exit code. Call this only if the job exceeded no limit."""
     if code == 0:
         return Verdict("done", "")
     if last_line:
