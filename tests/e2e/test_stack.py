@@ -8,11 +8,8 @@ import signal
 import socket
 import sqlite3
 import subprocess
-import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import httpx
 import psutil
@@ -21,74 +18,10 @@ import pytest
 from polyshare.stack.doctor.machine import examine
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.seaweedfs.weed import remove_sockets
+from polyshare.stack.layout import read_json
+from tests.support.machine import PARTS, Machine, polyshare_command, wait_until
 
 pytestmark = pytest.mark.slow
-
-PARTS = ("store", "chain", "functions", "runner")
-
-
-class Machine:
-    """A user's machine: a separate home folder and the CLI."""
-
-    def __init__(self, home: Path) -> None:
-        self.home = home
-        self.layout = Layout(home / "data")
-        self.environ = {
-            name: value for name, value in os.environ.items() if not name.startswith(("POLYSHARE_", "AWS_"))
-        }
-        self.environ |= {"HOME": str(home), "POLYSHARE_DATA": str(self.layout.data), "XDG_CONFIG_HOME": ""}
-
-    def polyshare(self, *arguments: str, expect: int = 0, timeout: float = 240) -> str:
-        done = subprocess.run(
-            [_polyshare(), *arguments],
-            env=self.environ,
-            cwd=self.home,
-            capture_output=True,
-            text=True,
-            timeout=timeout,
-            check=False,
-        )
-        assert done.returncode == expect, f"{arguments}: {done.returncode}\n{done.stdout}\n{done.stderr}"
-        assert "Traceback" not in done.stderr
-        return done.stdout + done.stderr
-
-    def up(self) -> dict[str, Any]:
-        answer: dict[str, Any] = json.loads(self.polyshare("up", "--detach", "--json"))
-        return answer
-
-    @property
-    def state(self) -> dict[str, Any]:
-        state: dict[str, Any] = read_json(self.layout.stack) or {}
-        return state
-
-    def processes(self) -> list[psutil.Process]:
-        """The processes of the stack, supervisor first."""
-        supervisor = psutil.Process(self.state["pid"])
-        return [supervisor, *supervisor.children(recursive=True)]
-
-    def add(self, name: str) -> str:
-        folder = self.home / name
-        folder.mkdir()
-        (folder / "data.csv").write_text(f"{name},1,2,3\n")
-        return str(json.loads(self.polyshare("dataset", "add", str(folder), "--name", name, "--json"))["id"])
-
-    def assets(self) -> set[str]:
-        return {found["id"] for found in json.loads(self.polyshare("list", "--json"))["assets"]}
-
-    def clean(self) -> None:
-        pid = holder(self.layout)
-        if pid is not None:
-            os.kill(pid, signal.SIGTERM)
-            wait_until(lambda: holder(self.layout) is None, 60)
-        ports = read_json(self.layout.ports)
-        if ports:
-            remove_sockets(ports)
-
-
-def _polyshare() -> str:
-    return str(Path(sys.executable).with_name("polyshare"))
 
 
 @pytest.fixture(scope="module")
@@ -97,16 +30,31 @@ def machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
         yield made
 
 
-def wait_until(true: Callable[[], bool], seconds: float = 30.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not true():
-        assert time.monotonic() < deadline, "it did not come true"
-        time.sleep(0.05)
+def add(machine: Machine, name: str) -> str:
+    folder = machine.home / name
+    folder.mkdir()
+    (folder / "data.csv").write_text(f"{name},1,2,3\n")
+    return str(machine.json("dataset", "add", str(folder), "--name", name)["id"])
+
+
+def assets(machine: Machine) -> set[str]:
+    return {found["id"] for found in machine.json("list")["assets"]}
+
+
+def all_processes(machine: Machine) -> list[psutil.Process]:
+    """The processes of the stack, supervisor first."""
+    supervisor = psutil.Process(machine.state["pid"])
+    return [supervisor, *supervisor.children(recursive=True)]
+
+
+def printed(machine: Machine, *arguments: str, expect: int = 0) -> str:
+    done = machine.polyshare(*arguments, expect=expect)
+    return done.stdout + done.stderr
 
 
 def test_stack_serves_and_cli_is_logged_in(machine: Machine) -> None:
-    asset = machine.add("first")
-    assert asset in machine.assets()
+    asset = add(machine, "first")
+    assert asset in assets(machine)
     profile = machine.home / ".config/polyshare/profile.json"
     assert profile.stat().st_mode & 0o077 == 0
     assert read_json(profile)["organisation"] == "local"
@@ -132,12 +80,12 @@ def test_another_user_logs_in_with_a_role(machine: Machine) -> None:
 
 
 def test_doctor_reports_no_problems(machine: Machine) -> None:
-    findings = json.loads(machine.polyshare("doctor", "--json"))
+    findings = machine.json("doctor")
     assert findings["well"], [finding for finding in findings["findings"] if not finding["well"]]
 
 
 def test_stack_listens_on_loopback_only(machine: Machine) -> None:
-    found = [c.laddr.ip for p in machine.processes() for c in p.net_connections("inet") if c.status == "LISTEN"]
+    found = [c.laddr.ip for p in all_processes(machine) for c in p.net_connections("inet") if c.status == "LISTEN"]
     assert len(found) >= 3
     assert set(found) == {"127.0.0.1"}
 
@@ -149,7 +97,7 @@ def test_arguments_environments_and_logs_contain_no_secrets(machine: Machine) ->
     secrets += [json.loads(Keyring(layout).path("issuer.jwk").read_bytes())["d"]]
     assert len(secrets) > 8
     seen = ""
-    for process in machine.processes():
+    for process in all_processes(machine):
         seen += " ".join(process.cmdline()) + " ".join(process.environ().values())
     for log in layout.log.iterdir():
         seen += log.read_text(errors="replace")
@@ -163,29 +111,29 @@ def test_data_folder_is_private_to_its_owner(machine: Machine) -> None:
 
 
 def test_second_up_in_the_same_folder_is_reported(machine: Machine) -> None:
-    output = machine.polyshare("up", expect=1)
+    output = printed(machine, "up", expect=1)
     assert machine.state["url"].removesuffix("/{function}") in output
     assert "polyshare down" in output
     machine.polyshare("up", "--detach", expect=1)
-    assert "polyshare down" in machine.polyshare("rebuild", expect=1)
+    assert "polyshare down" in printed(machine, "rebuild", expect=1)
 
 
 @pytest.mark.parametrize("part", PARTS)
 def test_killed_component_restarts_without_data_loss(machine: Machine, part: str) -> None:
-    asset = machine.add(f"before-{part}")
+    asset = add(machine, f"before-{part}")
     old = machine.state["pids"][part]
     os.kill(old, signal.SIGKILL)
     wait_until(lambda: machine.state["pids"][part] != old)
     answering = machine.state["url"].format(function="query_status") + "/healthz"
     wait_until(lambda: _status(answering) == 200)
     wait_until(lambda: examine_well(machine))
-    assert asset in machine.assets()
-    assert machine.add(f"after-{part}") in machine.assets()
+    assert asset in assets(machine)
+    assert add(machine, f"after-{part}") in assets(machine)
 
 
 def test_killed_supervisor_ends_all_processes_and_up_recovers(machine: Machine) -> None:
-    asset, url = machine.add("before-all"), machine.state["url"]
-    processes = machine.processes()
+    asset, url = add(machine, "before-all"), machine.state["url"]
+    processes = all_processes(machine)
     processes[0].kill()
     gone, alive = psutil.wait_procs(processes, timeout=10)
     assert not alive
@@ -193,32 +141,32 @@ def test_killed_supervisor_ends_all_processes_and_up_recovers(machine: Machine) 
     assert holder(machine.layout) is None
     machine.up()
     assert machine.state["url"] == url
-    assert asset in machine.assets()
-    assert machine.add("after-all") in machine.assets()
+    assert asset in assets(machine)
+    assert add(machine, "after-all") in assets(machine)
 
 
 def test_restart_keeps_all_data(machine: Machine) -> None:
-    before, processes = machine.assets(), machine.processes()
-    assert "stopped" in machine.polyshare("down")
+    before, processes = assets(machine), all_processes(machine)
+    assert "stopped" in printed(machine, "down")
     assert not psutil.wait_procs(processes, timeout=5)[1]
     for name, port in read_json(machine.layout.ports).items():
         assert not list(Path("/tmp").glob(f"seaweedfs-*-grpc-{port}.sock")), name
-    assert "no registry is running" in machine.polyshare("down")
+    assert "no registry is running" in printed(machine, "down")
     machine.up()
-    assert machine.assets() == before
+    assert assets(machine) == before
 
 
 @pytest.mark.exhaustive
 def test_a_lost_database_is_rebuilt(machine: Machine) -> None:
-    before = machine.assets()
+    before = assets(machine)
     machine.polyshare("down")
     for path in machine.layout.data.glob("catalogue.sqlite*"):
         path.unlink()
-    assert "polyshare rebuild" in machine.polyshare("up", "--detach", expect=2)
-    counts = json.loads(machine.polyshare("rebuild", "--json"))
+    assert "polyshare rebuild" in printed(machine, "up", "--detach", expect=2)
+    counts = machine.json("rebuild")
     assert counts["assets"] == len(before)
     machine.up()
-    assert machine.assets() == before
+    assert assets(machine) == before
 
 
 def test_doctor_reports_a_corrupt_database(machine: Machine, tmp_path: Path) -> None:
@@ -230,7 +178,7 @@ def test_doctor_reports_a_corrupt_database(machine: Machine, tmp_path: Path) -> 
     whole = database.read_bytes()
     try:
         database.write_bytes(whole[:100] + b"\xff" * (len(whole) - 100))
-        assert "polyshare rebuild" in machine.polyshare("doctor", expect=1)
+        assert "polyshare rebuild" in printed(machine, "doctor", expect=1)
     finally:
         database.write_bytes(whole)
     machine.polyshare("doctor")
@@ -243,10 +191,10 @@ def test_occupied_port_is_reported_or_replaced(tmp_path: Path) -> None:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         port = taken.getsockname()[1]
-        assert f"port {port} is in use" in machine.polyshare("up", "--port", str(port), expect=2)
+        assert f"port {port} is in use" in printed(machine, "up", "--port", str(port), expect=2)
         machine.layout.ports.write_text(json.dumps({"functions": port}))
         try:
-            assert machine.up()["url"] != f"http://127.0.0.1:{port}"
+            assert machine.json("up", "--detach")["url"] != f"http://127.0.0.1:{port}"
         finally:
             machine.clean()
 
@@ -254,7 +202,7 @@ def test_occupied_port_is_reported_or_replaced(tmp_path: Path) -> None:
 def test_ctrl_c_stops_a_foreground_stack(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     process = subprocess.Popen(
-        [_polyshare(), "up", "--json"],
+        [polyshare_command(), "up", "--json"],
         env=machine.environ,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
@@ -264,7 +212,7 @@ def test_ctrl_c_stops_a_foreground_stack(tmp_path: Path) -> None:
         assert process.stdout is not None
         url = json.loads(process.stdout.readline())["url"]
         assert _status(url + "/query_status/healthz") == 200
-        processes = machine.processes()
+        processes = all_processes(machine)
         process.send_signal(signal.SIGINT)
         assert process.wait(timeout=60) == 0
         assert not psutil.wait_procs(processes, timeout=1)[1]
