@@ -27,14 +27,21 @@ def parcels(count=150, seed=0):
         day = datetime.date(2024, 1, 1) + datetime.timedelta(chance.randrange(360))
         weight = round(chance.uniform(1, 17) + 22 * late, 2)
         rows.append([chance.choice(TOWNS), day, weight, chance.randrange(500, 4000), "yes" if late else "no"])
+    if count > 2:  # a whole year, so that the month is a feature
+        rows[1][1], rows[2][1] = datetime.date(2024, 1, 1), datetime.date(2024, 12, 25)
     return rows
+
+
+def waves(day):
+    turns = [cycles * day.weekday() / 7 for cycles in (1, 2, 3)] + [cycles * (day.month - 1) / 12 for cycles in (1, 2)]
+    return [float(np.round(wave(2 * np.pi * turn), 9)) for turn in turns for wave in (np.sin, np.cos)]
 
 
 def features(rows):
     """X as it should be, computed without the reader."""
     epoch = datetime.date(1970, 1, 1)
     return [
-        [*(float(town == one) for one in TOWNS), (day - epoch).days, day.month, day.weekday(), weight, price]
+        [*(float(town == one) for one in TOWNS), (day - epoch).days, *waves(day), weight, price]
         for town, day, weight, price, *_ in rows
     ]
 

@@ -1,22 +1,23 @@
 """Trains a model of XGBoost, LightGBM, CatBoost or scikit-learn: the default trainer of uv:boosting.
 
-It takes the data and parameters of uv:sklearn, whose estimators it trains too; `estimator` is xgboost by default, or
-xgboost_regressor if the target is a quantity. Training stops when the error on a tenth of the rows has not improved for
-`early_stopping_rounds` rounds; the model has the trees up to the best one. A model of the same library in the channel
-base gets more trees. Writes model.json, model.txt or model.cbm, signature.json and metrics.json; the same inputs give
-the same bytes.
+It takes the data and parameters of uv:sklearn, whose estimators it trains too; `estimator` is xgboost by default.
+Training stops when the error on the validation rows has not improved for `early_stopping_rounds` rounds; the model has
+the trees up to the best one. A model of the same library in the channel base gets more trees. Writes model.json,
+model.txt or model.cbm, signature.json and metrics.json; the same inputs give the same bytes.
 """
 
 from __future__ import annotations
 
 import importlib
 import inspect
+from dataclasses import dataclass
 from typing import Any
 
 import data
 import estimators
 import numpy as np
-from data import ROOT, Refused
+import validation
+from data import Refused
 
 # name → class, file of the model
 BOOSTERS = {
@@ -28,6 +29,20 @@ BOOSTERS = {
     "catboost_regressor": ("catboost.CatBoostRegressor", "model.cbm"),
 }
 ROUNDS, PATIENCE = 1000, 20  # defaults of n_estimators and early_stopping_rounds
+ROUNDS_NAMES = ("n_estimators", "iterations", "num_boost_round", "num_trees")
+HIGHER_IS_BETTER = (
+    "auc",
+    "map@",
+    "ndcg",
+    "pre",
+    "accuracy",
+    "balancedaccuracy",
+    "f1",
+    "totalf1",
+    "recall",
+    "r2",
+    "mcc",
+)
 # Parameters that are the same for every training, by package.
 FIXED: dict[str, dict[str, Any]] = {
     "xgboost": {"n_jobs": 1, "verbosity": 0},
@@ -36,48 +51,83 @@ FIXED: dict[str, dict[str, Any]] = {
 }
 
 
+@dataclass(frozen=True)
+class Plan:
+    """`classes` is None for a regressor, and `base` is the signature of the model to continue."""
+
+    name: str
+    parameters: dict[str, Any]
+    patience: int
+    class_weight: Any
+    classes: np.ndarray | None
+    base: dict[str, Any]
+
+    def fit(self, attempt: validation.Attempt) -> validation.Fitted:
+        model, package = make_model(self.name, self._parameters(attempt))
+        # XGBoost takes classes as numbers, and the files of LightGBM have numbers only.
+        numbered = None if package == "catboost" else self.classes
+
+        def labels(y: np.ndarray) -> np.ndarray:
+            return y if numbered is None else np.searchsorted(numbered, y)
+
+        def predict(x: np.ndarray) -> np.ndarray:
+            answers = model.predict(x).reshape(len(x))
+            return answers if numbered is None else numbered[answers]
+
+        trained, held_out = attempt.trained, attempt.held_out
+        more = _fit_arguments(model, package, self.patience if held_out else 0, self.base)
+        if held_out:
+            more["eval_set"] = [(held_out.x, labels(held_out.y))]
+        weights = data.class_weights(trained.y, None if self.classes is None else self.class_weight)
+        try:
+            model.fit(trained.x, labels(trained.y), sample_weight=weights, **more)
+        except (ValueError, TypeError, _error(package)) as error:
+            raise Refused(f"{self.name} can't be trained on these data with these parameters: {error}") from error
+        return validation.Fitted(model, predict, _best_rounds(model, package) if held_out else 0)
+
+    def _parameters(self, attempt: validation.Attempt) -> dict[str, Any]:
+        """The user's parameters, with the number of rounds for this attempt."""
+        found = dict(self.parameters)
+        name = next((one for one in ROUNDS_NAMES if one in found), ROUNDS_NAMES[0])
+        if attempt.rounds:
+            found[name] = attempt.rounds
+        elif attempt.held_out:
+            found.setdefault(name, ROUNDS)
+        return found
+
+
 def train() -> None:
     parameters = data.parameters()
-    if parameters.get("estimator") in estimators.ESTIMATORS:
+    name = parameters.pop("estimator", "xgboost")
+    if not isinstance(name, str) or name not in {*BOOSTERS, *estimators.ESTIMATORS}:
+        raise Refused(f"estimator {name!r} is not one of {', '.join((*BOOSTERS, *estimators.ESTIMATORS))}")
+    if name in estimators.ESTIMATORS:
         return estimators.train()
-    weights = parameters.pop("class_weight", "balanced")
-    dataset = data.dataset()
-    name = parameters.pop("estimator", "xgboost" if dataset.has_classes else "xgboost_regressor")
-    classifies = not name.endswith("_regressor")
+    class_weight = parameters.pop("class_weight", "balanced")
     patience = _pop_patience(parameters)
-    encoded = data.encode(dataset, classifies=classifies, fill=False)
-    rows, held_out = data.with_validation(encoded, classifies=classifies, seed=0, hold_out=patience > 0)
-    if not held_out.any():
-        patience = 0
-    if patience and not {"n_estimators", "iterations", "num_boost_round", "num_trees"} & parameters.keys():
-        parameters["n_estimators"] = ROUNDS
-    model, package = make_model(name, parameters)
-    base = data.base()
-    classes = np.unique(rows.y) if classifies else None
-    _check_base(base, package, classes)
-    print(f"training {name} on {len(encoded.train.y)} rows of {rows.x.shape[1]} features")
-    # XGBoost takes classes as numbers, and the files of LightGBM have numbers only.
-    numbered = None if package == "catboost" else classes
-    y = rows.y if numbered is None else np.searchsorted(numbered, rows.y)
-    weight = data.class_weights(rows.y, weights if classifies else None)
-    more = _fit_arguments(model, package, patience, base)
-    if patience:
-        more["eval_set"] = [(rows.x[held_out], y[held_out])]
-    try:
-        model.fit(rows.x[~held_out], y[~held_out], sample_weight=weight[~held_out], **more)
-    except (ValueError, TypeError, _error(package)) as error:
-        raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
+    dataset = data.dataset()
+    classifies = dataset.has_classes and not name.endswith("_regressor")
+    dataset.check_model(name, classifies=classifies)
+    if not classifies:
+        name = name.removesuffix("_regressor") + "_regressor"
+    package = make_model(name, dict(parameters))[1]
+    rows = data.encode(dataset, classifies=classifies, fill=False)
+    classes = np.unique(rows.train.y) if classifies else None
+    plan = Plan(name, parameters, patience, class_weight, classes, data.base())
+    _check_base(plan.base, package, classes)
+    print(f"training {name} on {len(rows.train.y)} rows of {rows.train.x.shape[1]} features")
+    final, metrics = validation.train(plan.fit, rows, stops_early=patience > 0)
     file = BOOSTERS[name][1]
-    _save(model, package, str(ROOT / "model" / file))
+    _save(final.model, package, str(data.ROOT / "model" / file))
+    return data.save(signature(package, file, classes), metrics, rows, "float64")
 
-    def predict(x: np.ndarray) -> np.ndarray:
-        answers = model.predict(x).reshape(len(x))
-        return answers if numbered is None else numbered[answers]
 
-    metrics = data.all_scores(predict, encoded, classifies=classifies)
-    if patience and encoded.validation is None:
-        metrics |= data.evaluate(predict(rows.x[held_out]), rows.y[held_out], encoded, classifies=classifies)
-    return data.save_report(signature(package, file, classes) | data.description(encoded, "float64"), metrics)
+def _best_rounds(model: Any, package: str) -> int:
+    """The number of new rounds after which the error was smallest. Those of a base model don't count."""
+    history = model.evals_result() if package == "xgboost" else model.evals_result_
+    metric, errors = list(list(history.values())[-1].items())[-1]
+    is_score = metric.lower().startswith(HIGHER_IS_BETTER)
+    return int(np.argmax(errors) if is_score else np.argmin(errors)) + 1
 
 
 def _pop_patience(parameters: dict[str, Any]) -> int:
@@ -114,8 +164,6 @@ def _fit_arguments(model: Any, package: str, patience: int, base: dict[str, Any]
 
 def make_model(name: str, parameters: dict[str, Any]) -> tuple[Any, str]:
     """The untrained estimator and its package. Raises Refused naming an invalid parameter."""
-    if name not in BOOSTERS:
-        raise Refused(f"estimator {name!r} is not one of {', '.join((*BOOSTERS, *estimators.ESTIMATORS))}")
     package, _, kind = BOOSTERS[name][0].partition(".")
     seed = parameters.pop("seed", 0)
     if type(seed) is not int or not 0 <= seed < 2**31:

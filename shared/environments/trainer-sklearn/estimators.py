@@ -4,7 +4,6 @@ docs/data.md describes the data and the parameters for reading them. Further par
 the default is a linear model for classes or for numbers, as the target needs), `scale` (standardise features, default
 true where it matters), `seed` (default 0), and all parameters of the estimator itself; classes weigh the same unless
 `class_weight` is null. Writes model.skops, signature.json and metrics.json; the same inputs give the same bytes.
-Without test or validation data, the metrics are of a second model that was trained without a tenth of the rows.
 """
 
 from __future__ import annotations
@@ -14,6 +13,7 @@ import io
 import json
 import warnings
 import zipfile
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -21,33 +21,52 @@ import data
 import numpy as np
 import sklearn
 import skops.io
-from data import ROOT, Refused
+import validation
+from data import Refused
 from sklearn.base import clone, is_classifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 from sklearn.utils import get_tags
 
-# name → class, whether features are scaled by default, default parameters
-ESTIMATORS: dict[str, tuple[str, bool, dict[str, Any]]] = {
-    "logistic_regression": ("sklearn.linear_model.LogisticRegression", True, {"max_iter": 1000}),
-    "random_forest": ("sklearn.ensemble.RandomForestClassifier", False, {}),
-    "extra_trees": ("sklearn.ensemble.ExtraTreesClassifier", False, {}),
-    "hist_gradient_boosting": ("sklearn.ensemble.HistGradientBoostingClassifier", False, {}),
-    "gradient_boosting": ("sklearn.ensemble.GradientBoostingClassifier", False, {}),
-    "decision_tree": ("sklearn.tree.DecisionTreeClassifier", False, {}),
-    "mlp": ("sklearn.neural_network.MLPClassifier", True, {"max_iter": 500}),
-    "svc": ("sklearn.svm.SVC", True, {}),
-    "linear_svc": ("sklearn.svm.LinearSVC", True, {}),
-    "k_neighbors": ("sklearn.neighbors.KNeighborsClassifier", True, {}),
-    "gaussian_nb": ("sklearn.naive_bayes.GaussianNB", False, {}),
-    "linear_regression": ("sklearn.linear_model.LinearRegression", True, {}),
-    "ridge": ("sklearn.linear_model.Ridge", True, {}),
-    "lasso": ("sklearn.linear_model.Lasso", True, {}),
-    "random_forest_regressor": ("sklearn.ensemble.RandomForestRegressor", False, {}),
-    "hist_gradient_boosting_regressor": ("sklearn.ensemble.HistGradientBoostingRegressor", False, {}),
-    "mlp_regressor": ("sklearn.neural_network.MLPRegressor", True, {"max_iter": 500}),
-    "svr": ("sklearn.svm.SVR", True, {}),
+from polyshare.data.training.dataset import Dataset
+from polyshare.data.training.rows import Rows
+
+
+@dataclass(frozen=True)
+class Estimator:
+    """Its classes in the package sklearn, and whether its features are standardised by default."""
+
+    classifier: str | None
+    regressor: str | None
+    scaled: bool = False
+    max_iter: int | None = None  # if scikit-learn's default is too few
+    sparse: bool = False  # whether it is trained on a sparse X if there are words
+
+
+_BY_TARGET = {
+    "random_forest": Estimator("ensemble.RandomForestClassifier", "ensemble.RandomForestRegressor"),
+    "extra_trees": Estimator("ensemble.ExtraTreesClassifier", "ensemble.ExtraTreesRegressor"),
+    "hist_gradient_boosting": Estimator(
+        "ensemble.HistGradientBoostingClassifier", "ensemble.HistGradientBoostingRegressor"
+    ),
+    "gradient_boosting": Estimator("ensemble.GradientBoostingClassifier", "ensemble.GradientBoostingRegressor"),
+    "decision_tree": Estimator("tree.DecisionTreeClassifier", "tree.DecisionTreeRegressor"),
+    "mlp": Estimator("neural_network.MLPClassifier", "neural_network.MLPRegressor", scaled=True, max_iter=500),
+    "k_neighbors": Estimator("neighbors.KNeighborsClassifier", "neighbors.KNeighborsRegressor", scaled=True),
 }
+ESTIMATORS = {
+    **_BY_TARGET,
+    "logistic_regression": Estimator("linear_model.LogisticRegression", None, scaled=True, max_iter=1000, sparse=True),
+    "svc": Estimator("svm.SVC", None, scaled=True),
+    "linear_svc": Estimator("svm.LinearSVC", None, scaled=True, sparse=True),
+    "gaussian_nb": Estimator("naive_bayes.GaussianNB", None),
+    "linear_regression": Estimator(None, "linear_model.LinearRegression", scaled=True),
+    "ridge": Estimator(None, "linear_model.Ridge", scaled=True, sparse=True),
+    "lasso": Estimator(None, "linear_model.Lasso", scaled=True),
+    "svr": Estimator(None, "svm.SVR", scaled=True),
+    **{f"{name}_regressor": replace(one, classifier=None) for name, one in _BY_TARGET.items()},
+}
+_C_FOR_WORDS = 5.0  # their weights are small, so they need less regularisation than standardised features
 
 
 def train() -> None:
@@ -55,58 +74,80 @@ def train() -> None:
         raise Refused("scikit-learn's estimators can't continue the training of a model: leave out the input base")
     parameters = data.parameters()
     dataset = data.dataset()
-    parameters.setdefault("estimator", "logistic_regression" if dataset.has_classes else "ridge")
-    model, name = make_model(parameters)
-    classifies = is_classifier(model)
-    rows = data.encode(dataset, classifies=classifies, fill=not get_tags(model).input_tags.allow_nan)
-    x, y = rows.train.x, rows.train.y
-    print(f"training {name} on {len(x)} rows of {x.shape[1]} features")
-    with warnings.catch_warnings():
-        warnings.simplefilter("default")
-        try:
-            model.fit(x, y)
-        except ValueError as error:
-            raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
-    (ROOT / "model" / "model.skops").write_bytes(canonical(skops.io.dumps(model)))
-    metrics = data.all_scores(model.predict, rows, classifies=classifies)
-    held_out = data.validation_rows(y, classifies=classifies, seed=0)
-    if rows.test is None and rows.validation is None and held_out.any():
-        answers = clone(model).fit(x[~held_out], y[~held_out]).predict(x[held_out])
-        metrics |= data.evaluate(answers, y[held_out], rows, classifies=classifies)
-    data.save_report(signature(model) | data.description(rows, "float64"), metrics)
-
-
-def make_model(parameters: dict[str, Any]) -> tuple[Any, str]:
-    """The untrained estimator and its name. Raises Refused naming an invalid parameter."""
-    name = parameters.pop("estimator")
-    if name not in ESTIMATORS:
+    name = parameters.pop("estimator", "logistic_regression" if dataset.has_classes else "ridge")
+    if not isinstance(name, str) or name not in ESTIMATORS:
         raise Refused(f"estimator {name!r} is not one of {', '.join(ESTIMATORS)}")
-    path, scaled, defaults = ESTIMATORS[name]
-    module, _, kind = path.rpartition(".")
-    seed, scale = parameters.pop("seed", 0), parameters.pop("scale", scaled)
-    if type(seed) is not int or not 0 <= seed < 2**32:
-        raise Refused(f"seed is an integer from 0 to {2**32 - 1}, not {seed!r}")
+    chosen = ESTIMATORS[name]
+    scale = parameters.pop("scale", chosen.scaled)
     if type(scale) is not bool:
         raise Refused(f"scale is true or false, not {scale!r}")
+    estimator = _make(name, _class_for(chosen, dataset), parameters)
+    classifies = is_classifier(estimator)
+    dataset.check_model(name, classifies=classifies)
+    fill = not get_tags(estimator).input_tags.allow_nan
+    rows = data.encode(dataset, classifies=classifies, fill=fill, sparse=chosen.sparse)
+    words = rows.word_places
+    if words and name == "logistic_regression" and "C" not in parameters:
+        estimator.set_params(C=_C_FOR_WORDS)
+
+    def fit(attempt: validation.Attempt) -> validation.Fitted:
+        try:
+            model = _fit(clone(estimator), attempt.trained, words, scale=scale)
+            model.predict(attempt.trained.x[:1])  # some estimators check their parameters only now
+        except ValueError as error:
+            raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
+        return validation.Fitted(model, model.predict)
+
+    print(f"training {name} on {len(rows.train.y)} rows of {rows.train.x.shape[1]} features")
+    with warnings.catch_warnings():
+        warnings.simplefilter("default")
+        final, metrics = validation.train(fit, rows, stops_early=False)
+    (data.ROOT / "model" / "model.skops").write_bytes(canonical(skops.io.dumps(final.model)))
+    data.save(signature(final.model), metrics, rows, "float64")
+
+
+def _class_for(chosen: Estimator, dataset: Dataset) -> str:
+    """The class that fits the target, or else the estimator's only one."""
+    fitting = chosen.classifier if dataset.has_classes else chosen.regressor
+    return str(fitting or chosen.classifier or chosen.regressor)
+
+
+def _make(name: str, path: str, parameters: dict[str, Any]) -> Any:
+    """The untrained estimator. Raises Refused naming an invalid parameter."""
+    module, _, kind = f"sklearn.{path}".rpartition(".")
+    seed = parameters.pop("seed", 0)
+    if type(seed) is not int or not 0 <= seed < 2**32:
+        raise Refused(f"seed is an integer from 0 to {2**32 - 1}, not {seed!r}")
     estimator = getattr(importlib.import_module(module), kind)()
     known = estimator.get_params(deep=False)
     fixed = {"random_state", "n_jobs", "verbose", "warm_start", "callback"}
     for unknown in sorted(set(parameters) - (set(known) - fixed)):
         valid = ", ".join(sorted(set(known) - fixed))
         raise Refused(f"{name} has no parameter {unknown!r}; it has estimator, target, scale, seed, {valid}")
-    chosen = {**defaults, **{key: tuple(v) if isinstance(v, list) else v for key, v in parameters.items()}}
+    chosen = {key: tuple(value) if isinstance(value, list) else value for key, value in parameters.items()}
+    if max_iter := ESTIMATORS[name].max_iter:
+        chosen.setdefault("max_iter", max_iter)
     if "class_weight" in known:
-        chosen = {"class_weight": "balanced", **chosen}
+        chosen.setdefault("class_weight", "balanced")
     if "random_state" in known:
         chosen["random_state"] = seed
-    if "n_jobs" in known and name not in ("logistic_regression",):
+    if "n_jobs" in known and name != "logistic_regression":
         chosen["n_jobs"] = 1
     estimator.set_params(**chosen)
     try:
         estimator._validate_params()  # scikit-learn's own check of types and ranges
     except ValueError as error:
         raise Refused(str(error)) from error
-    return (make_pipeline(StandardScaler(), estimator) if scale else estimator), name
+    return estimator
+
+
+def _fit(estimator: Any, rows: Rows, words: list[int], *, scale: bool) -> Any:
+    """The trained model. With `scale`, it standardises all features but the `words`."""
+    if not scale or len(words) == rows.x.shape[1]:
+        return estimator.fit(rows.x, rows.y)
+    scaler = StandardScaler(with_mean=isinstance(rows.x, np.ndarray)).fit(rows.x)  # centring would fill a sparse X
+    scaler.mean_[words], scaler.scale_[words] = 0, 1
+    return make_pipeline(scaler, estimator.fit(scaler.transform(rows.x), rows.y))
 
 
 def signature(model: Any) -> dict[str, Any]:

@@ -1,7 +1,7 @@
 """The common part of trainers of neural networks: parameters, data and metrics of a network of dense layers.
 
 It takes the same data as uv:sklearn, and the parameters of scikit-learn's MLPClassifier by the same names. Training
-stops when the loss on a tenth of the rows has not improved for `n_iter_no_change` epochs; the model has the weights of
+stops when the loss on the validation rows has not improved for `n_iter_no_change` epochs; the model has the weights of
 the best epoch. A network in the channel base gives its size and its weights; for other classes, it gets a new last
 layer. A trainer's train.py ends in `data.main(lambda: network.train(fit))`.
 """
@@ -11,15 +11,17 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
 import data
 import numpy as np
+import validation
 from data import Refused
 
-from polyshare.data.training.dataset import Encoded
+from polyshare.data.training.dataset import Dataset
+from polyshare.data.training.rows import Encoded
 
 ESTIMATORS = ("mlp", "mlp_regressor")
 ACTIVATIONS = ("relu", "tanh", "logistic", "identity")
@@ -37,7 +39,7 @@ DEFAULTS: dict[str, Any] = {
 
 @dataclass(frozen=True)
 class Plan:
-    """The checked parameters."""
+    """The checked parameters. `epochs` adds the validation loss of each epoch to `losses`."""
 
     classifies: bool
     seed: int
@@ -49,6 +51,7 @@ class Plan:
     learning_rate_init: float
     patience: int  # epochs without a better one; 0: train all
     class_weight: str | None
+    losses: list[float] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -94,27 +97,26 @@ def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images
         raise Refused("the model in the channel base is not a network of this trainer: continue it with --source")
     shape = base["inputs"][0]["shape"] if base else []
     dataset = data.dataset(images=images, **({"image_size": str(shape[3])} if len(shape) == 4 else {}))
-    plan = _plan({"estimator": ESTIMATORS[not dataset.has_classes], **data.parameters(), **base.get("network", {})})
+    plan = _plan({**data.parameters(), **base.get("network", {})}, dataset)
     encoded = data.encode(dataset, classifies=plan.classifies, fill=True)
-    rows = _rows(encoded, plan, base)
-    print(f"training on {len(encoded.train.y)} rows of {rows.x[0].size} features")
-    outputs, description = fit(plan, rows)
+    print(f"training on {len(encoded.train.y)} rows of {encoded.train.x[0].size} features")
 
-    def predict(x: np.ndarray) -> np.ndarray:
-        answers = outputs(x.astype(rows.x.dtype, copy=False))
-        return np.array(rows.classes)[answers.argmax(1)] if plan.classifies else answers[:, 0]
+    def fit_once(attempt: validation.Attempt) -> validation.Fitted:
+        own_plan = replace(plan, max_iter=attempt.rounds or plan.max_iter, losses=[])
+        rows = _rows(attempt, encoded, plan, base)
+        outputs, description = fit(own_plan, rows)
+        classes, dtype = rows.classes, rows.x.dtype
 
-    metrics = data.all_scores(predict, encoded, classifies=plan.classifies)
-    if rows.held_out.any() and encoded.validation is None:
-        answers, y = predict(rows.x[rows.held_out]), encoded.train.y[rows.held_out]
-        metrics |= data.evaluate(answers, y, encoded, classifies=plan.classifies)
-    signature = {
-        **description,
-        "classes": rows.classes,
-        "network": {"hidden_layer_sizes": list(plan.hidden_layer_sizes), "activation": plan.activation},
-        **data.description(encoded, "float32"),
-    }
-    data.save_report(signature, metrics)
+        def predict(x: np.ndarray) -> np.ndarray:
+            answers = outputs(x.astype(dtype, copy=False))
+            return np.array(classes)[answers.argmax(1)] if plan.classifies else answers[:, 0]
+
+        best_epoch = int(np.argmin(own_plan.losses or [0])) + 1
+        return validation.Fitted({**description, "classes": classes}, predict, best_epoch)
+
+    final, metrics = validation.train(fit_once, encoded, stops_early=plan.patience > 0)
+    network = {"hidden_layer_sizes": list(plan.hidden_layer_sizes), "activation": plan.activation}
+    data.save({**final.model, "network": network}, metrics, encoded, "float32")
 
 
 def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | None, weights: Callable[[], T]) -> T:
@@ -129,6 +131,7 @@ def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | 
         report = {"epoch": epoch, "loss": loss}
         if measure is not None:
             report["validation_loss"] = found
+            plan.losses.append(found)
         print(json.dumps(report))
         if measure is None or not plan.patience or found < best:
             best, since, kept = found, 0, weights()
@@ -139,7 +142,7 @@ def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | 
     return kept
 
 
-def _plan(parameters: dict[str, Any]) -> Plan:
+def _plan(parameters: dict[str, Any], dataset: Dataset) -> Plan:
     known = {"estimator": ESTIMATORS[0], "seed": 0, "scale": True, **DEFAULTS}
     for unknown in sorted(set(parameters) - set(known)):
         raise Refused(f"there is no parameter {unknown!r}; there are target, {', '.join(known)}")
@@ -167,8 +170,10 @@ def _plan(parameters: dict[str, Any]) -> Plan:
     for name, (holds, rule) in rules.items():
         if not holds:
             raise Refused(f"{name} is {rule}, not {chosen[name]!r}")
+    classifies = dataset.has_classes and chosen["estimator"] == "mlp"
+    dataset.check_model(chosen["estimator"], classifies=classifies)
     return Plan(
-        classifies=chosen["estimator"] == "mlp",
+        classifies=classifies,
         seed=chosen["seed"],
         scale=chosen["scale"],
         hidden_layer_sizes=tuple(sizes),
@@ -181,11 +186,12 @@ def _plan(parameters: dict[str, Any]) -> Plan:
     )
 
 
-def _rows(encoded: Encoded, plan: Plan, base: dict[str, Any]) -> Rows:
-    rows, held_out = data.with_validation(
-        encoded, classifies=plan.classifies, seed=plan.seed, hold_out=plan.patience > 0
-    )
-    x, labels, width = rows.x, rows.y, rows.x.shape[1]
+def _rows(attempt: validation.Attempt, encoded: Encoded, plan: Plan, base: dict[str, Any]) -> Rows:
+    x, labels = attempt.trained.x, attempt.trained.y
+    if attempt.held_out:
+        x, labels = np.concatenate([x, attempt.held_out.x]), np.concatenate([labels, attempt.held_out.y])
+    held_out = np.arange(len(labels)) >= len(attempt.trained.y)
+    width = x.shape[1]
     mean, deviation = np.full(width, 0.5, np.float32), np.full(width, 0.25, np.float32)  # of the channels of images
     if x.ndim == 2:
         x = x.astype(np.float32, order="C")
@@ -193,6 +199,7 @@ def _rows(encoded: Encoded, plan: Plan, base: dict[str, Any]) -> Rows:
             raise Refused("a network takes no missing values and no infinities: fill them in, or choose trees")
         mean, deviation = x.mean(0, dtype=np.float64).astype(np.float32), x.std(0, dtype=np.float64).astype(np.float32)
         deviation[deviation == 0] = 1  # a column of one value
+        mean[encoded.word_places], deviation[encoded.word_places] = 0, 1
     if not plan.scale:
         mean[:], deviation[:] = 0, 1
     classes = np.unique(labels).tolist() if plan.classifies else None

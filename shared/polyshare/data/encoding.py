@@ -7,7 +7,14 @@ An encoding describes the columns of X, in order:
 | {"column": "mass", "unit": "g"} | the number; `unit` if the training cells had one |
 | {"column": "mass", "missing": 4050.0} | the number, or 4050.0 if the cell is empty, NA or the like |
 | {"column": "island", "equals": "Biscoe"} | 1 if the cell has this text, else 0 |
-| {"column": "day", "part": "days", "missing": 19754.0} | days since 1970, `month` (1 to 12) or `weekday` (from 0) |
+| {"column": "at", "time": "days", "missing": 19754.0} | days since 1970, with the time of day as a fraction |
+| {"column": "at", "time": "hour", "missing": 12.0} | hours since midnight, of a column that has times without dates |
+| {"column": "at", "time": "month", "wave": "sin", "cycles": 2} | sin(2π × 2 × month / 12), or 0 if missing |
+| {"column": "note", "word": "smoke", "idf": 3.2} | the word's TF-IDF weight (polyshare.data.cells.prose) |
+| {"column": "day", "part": "days", "missing": 19754.0} | whole days, `month` (1 to 12) or `weekday` (from 0) |
+
+A wave is `sin` or `cos` of the `hour`, `weekday` or `month`, each counted from 0. Only formats 2 and 3 wrote `part`.
+A new kind of feature gets a new key, so that stored models keep their features, and older readers refuse its cells.
 
 The `order` of a date's feature, such as "dmy", is that of the training data. It decides where a file's cells don't.
 """
@@ -19,13 +26,14 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data.cells import dates, numbers, words
+from polyshare.data.cells import dates, numbers, prose, times, words
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, counted
 from polyshare.data.table import Table, check_size
 
 Feature = dict[str, Any]
 Encoding = list[Feature]
+_KINDS = {"equals": "categories", "time": "dates", "part": "dates", "word": "texts"}  # by key; else numbers
 
 
 def apply(
@@ -48,27 +56,34 @@ def apply(
     x = np.empty((len(table), len(encoding)), order="F") if room is None else room
     for name, positions in zip(names, places.values(), strict=True):
         features = [encoding[at] for at in positions]
-        if "equals" in features[0]:
+        kind = kind_of(features[0])
+        if kind == "categories":
             codes = categories_of(table, name, [one["equals"] for one in features], options, report)
             for code, at in enumerate(positions):
                 x[:, at] = codes == code
             continue
-        if "part" in features[0]:
-            values = days_of(table, name, features[0].get("order"), options)
+        if kind == "texts":
+            found = words_of(table, name, features, report)
+            x[:, positions] = 0
+            x[found.rows, np.array(positions)[found.columns]] = found.values
+            continue
+        if kind == "dates":
+            values = _times_of(table, name, features, options, report)
         else:
             values = numbers_of(table, name, features[0].get("unit", ""), options, report, known.get(name))
         gaps = np.flatnonzero(np.isnan(values))
         for one, at in zip(features, positions, strict=True):
-            if "part" in one:
-                x[:, at] = dates.part(values, one["part"])
-                x[gaps, at] = one.get("missing", 0.0)  # format 2 trained with 0 for no date
-            else:
-                x[:, at] = values
-                x[gaps, at] = one.get("missing", np.nan)
+            x[:, at] = _feature(values, one)
+            x[gaps, at] = one.get("missing", 0.0 if kind == "dates" else np.nan)
         if len(gaps):
             filled = ", filled with the training median" if "missing" in features[0] else ""
             report.notice(f"{counted(len(gaps), 'missing value')}{filled}; first in {table.where(gaps[0], name)}")
     return x
+
+
+def kind_of(feature: Feature) -> str:
+    """`numbers`, `dates`, `categories` or `texts`"""
+    return next((kind for key, kind in _KINDS.items() if key in feature), "numbers")
 
 
 def columns_of(encoding: Encoding) -> list[str]:
@@ -151,6 +166,21 @@ def days_of(table: Table, name: str, trained: str | None, options: Options) -> n
     return np.asarray(days[found.codes])
 
 
+def moments_of(table: Table, name: str, trained: str | None, options: Options) -> np.ndarray:
+    """Like `days_of`, with the time of day as a fraction. A date without a time means midnight."""
+    hours = np.nan_to_num(times.after_date(table.columns[name]))
+    return np.asarray(days_of(table, name, trained, options) + hours / times.HOURS)
+
+
+def words_of(table: Table, name: str, features: Encoding, report: Report) -> prose.Weights:
+    """The weights of a column's words, which are the `features`."""
+    found = prose.weights(table.columns[name], [one["word"] for one in features], [one["idf"] for one in features])
+    empty = np.setdiff1d(np.arange(len(table)), found.rows)
+    if len(empty):
+        report.notice(f"{counted(len(empty), 'text')} without a known word; first in {table.where(empty[0], name)}")
+    return found
+
+
 def categories_of(table: Table, name: str, known: Sequence[str], options: Options, report: Report) -> np.ndarray:
     """The position of each cell's text in `known`, or -1."""
     texts, codes = words.read(table.columns[name])
@@ -163,3 +193,36 @@ def categories_of(table: Table, name: str, known: Sequence[str], options: Option
             rows = np.flatnonzero(which[codes])
             report.notice(f"{counted(len(rows), what)}, in no category; first in {table.where(rows[0], name)}")
     return np.asarray(positions[codes])
+
+
+def _times_of(table: Table, name: str, features: Encoding, options: Options, report: Report) -> np.ndarray:
+    """A column of dates or times, in days."""
+    first = features[0]
+    if "part" in first:
+        return days_of(table, name, first.get("order"), options)
+    if first["time"] == "hour":
+        return _hours_of(table, name, options) / times.HOURS
+    days = moments_of(table, name, first.get("order"), options)
+    if any(one["time"] == "hour" for one in features) and not np.any(days % 1 > 0):
+        report.notice(f"the model uses the time of day, and all dates in column {name!r} of {table.file} mean midnight")
+    return days
+
+
+def _hours_of(table: Table, name: str, options: Options) -> np.ndarray:
+    """A column that must have times of day."""
+    hours = times.alone(table.columns[name])
+    texts, codes = words.read(table.columns[name])
+    absent = words.missing_values(options)
+    is_missing = np.array([text.lower() in absent for text in texts], bool)[codes]
+    wrong = np.flatnonzero(np.isnan(hours) & ~is_missing)
+    if len(wrong):
+        raise Unreadable(f"{table.where(wrong[0], name)} is not a time of day like the others. Write it as 17:30")
+    return hours
+
+
+def _feature(values: np.ndarray, described: Feature) -> np.ndarray:
+    if "time" in described:
+        return times.feature(values, described)
+    if "part" in described:
+        return dates.part(values, described["part"])
+    return values

@@ -10,6 +10,7 @@ from typing import Any
 from polyshare.data.report import Unreadable
 
 LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
+TRAINING = ("task", "time", "group", "split", "texts")  # these don't change how further rows are read
 
 
 @dataclass(frozen=True)
@@ -28,7 +29,12 @@ class Options:
     missing: tuple[str, ...] | None = None
     numbers: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
+    texts: tuple[str, ...] = ()
     drop: tuple[str, ...] = ()
+    task: str | None = None
+    time: str | None = None
+    group: str | None = None
+    split: str | None = None
     image_size: int = 64
     trained_decimal: str | None = None  # of the training data, for files that show none
 
@@ -54,6 +60,10 @@ def _list(text: str) -> tuple[str, ...]:
 
 def _choice(values: Mapping[str, object]) -> Callable[[str], object]:
     return lambda text: values[text.lower()]
+
+
+def _one_of(*words: str) -> tuple[Callable[[str], object], str]:
+    return _choice({word: word for word in words}), f"{', '.join(words[:-1])} or {words[-1]}"
 
 
 def _between(low: int, high: int) -> Callable[[str], int]:
@@ -82,10 +92,15 @@ PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
     "skip": (_between(0, 1_000_000), "a number of lines"),
     "header": (_choice({"true": True, "false": False}), "true or false"),
     "decimal": (_choice({"point": ".", ".": ".", "comma": ",", ",": ","}), "point or comma"),
-    "dates": (_choice({order: order for order in ("dmy", "mdy", "ymd")}), "dmy, mdy or ymd"),
+    "dates": _one_of("dmy", "mdy", "ymd"),
     "missing": _LIST,
     "numbers": _LIST,
     "categories": _LIST,
+    "texts": _LIST,
     "drop": _LIST,
+    "task": _one_of("classification", "regression"),
+    "time": (str, "a column"),
+    "group": (str, "a column"),
+    "split": _one_of("random", "order", "blocks", "none"),
     "image_size": (_between(8, 512), "8 to 512 pixels"),
 }

@@ -1,13 +1,15 @@
 """Errors and notices of the reader.
 
-Those of a training reach people who can't read its dataset. So they name files, lines, columns and classes, and no
-other cell.
+Those of a training reach people who can't read its dataset. So they name files, lines, columns, classes and
+codes such as -999, and no other cell.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+
+_TOPICS = ("rows", "files", "target", "features", "left out", "unused", "notice", "validation", "score", "warning")
 
 
 class Unreadable(ValueError):
@@ -31,9 +33,8 @@ class Report:
 
     def text(self, most: int = 15) -> list[str]:
         """Lines `topic: text`, at most `most` per topic. Warnings come last."""
-        topics = ("rows", "files", "target", "features", "left out", "unused", "notice", "warning")
         found = []
-        for topic in topics:
+        for topic in _TOPICS:
             texts = [text for one, text in self.lines if one == topic]
             found += [f"{topic}: {text}" for text in texts[:most]]
             if len(texts) > most:

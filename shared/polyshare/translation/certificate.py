@@ -90,9 +90,14 @@ class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
     column: str
     missing: float | None = None  # for an empty cell
     equals: str | None = None  # 1 if the cell has this text, else 0
-    part: Literal["days", "month", "weekday"] | None = None  # of a date
+    part: Literal["days", "month", "weekday"] | None = None  # of a date, in formats 2 and 3
     order: Literal["dmy", "mdy", "ymd"] | None = None  # of the dates in the training data
     unit: str | None = None  # beside the numbers in the training data
+    time: Literal["days", "hour", "weekday", "month"] | None = None
+    wave: Literal["sin", "cos"] | None = None  # of the time
+    cycles: int | None = None  # of the wave in a day, week or year
+    word: str | None = None  # its TF-IDF weight in the cell's text
+    idf: float | None = None
 
 
 class Reading(msgspec.Struct, frozen=True):

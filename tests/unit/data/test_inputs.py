@@ -16,13 +16,14 @@ from tests.support.parcels import (
     parquet,
     read,
     text,
+    waves,
     write,
     xlsx,
 )
 
 ROWS = [["Ashby", datetime.date(2024, 3, 14), 3.5, 1200], ["Köln", datetime.date(2024, 9, 2), 36.5, 1500]]
 NAMES = HEADER[:4]
-X = [{"name": "X", "dtype": "float64", "shape": [None, 8]}]
+X = [{"name": "X", "dtype": "float64", "shape": [None, 16]}]
 
 
 @pytest.fixture(scope="module", params=[text, from_german_excel])
@@ -62,7 +63,7 @@ def test_rows_in_any_form_give_the_same_input(name, count, signature, tmp_path):
 def test_gaps_get_the_training_median_and_unknown_texts_a_notice(signature, tmp_path):
     x, report = values(tmp_path, signature, "town,shipped,weight,price\nParis,2024-03-14,3.125,\n")
     prices = sorted(row[3] for row in parcels())
-    assert x == [[0, 0, 0, 19796, 3, 3, 3.125, (prices[74] + prices[75]) / 2]]
+    assert x == [[0, 0, 0, 19796, *waves(ROWS[0][1]), 3.125, (prices[74] + prices[75]) / 2]]
     assert "median; first in rows.csv, line 2, column 'price'" in report
     assert "in no category; first in rows.csv, line 2, column 'town'" in report
 
@@ -87,14 +88,20 @@ def test_rows_that_do_not_fit_are_an_error(data, message, signature, tmp_path):
 def test_ambiguous_date_has_the_order_of_the_training_data(tmp_path):
     rules = read(tmp_path, text(changed(parcels(), "shipped", lambda day: f"{day:%m/%d/%Y}")))[0].rules
     data = text(changed(ROWS, "shipped", "3/4/2024"), NAMES)
-    assert values(tmp_path, {"inputs": X, **rules}, data)[0][0][4] == 3
-    assert values(tmp_path, {"inputs": X, **rules}, data, dates="dmy")[0][0][4] == 4
+    assert values(tmp_path, {"inputs": X, **rules}, data)[0][0][3] == 19786  # 4 March
+    assert values(tmp_path, {"inputs": X, **rules}, data, dates="dmy")[0][0][3] == 19816  # 3 April
 
 
 def test_encoding_of_format_2_keeps_its_meaning(tmp_path):
     encoding = [*({"column": "a", "equals": one} for one in ("?", "Red", "red")), {"column": "b", "part": "days"}]
     x, _ = values(tmp_path, {"inputs": X, "encoding": encoding}, "a,b\n?,1970-01-03\nred,\nRed,19700102\n")
     assert x == [[1, 0, 0, 2], [0, 0, 1, 0], [0, 1, 0, 1]]
+
+
+def test_dates_of_format_3_keep_their_parts_without_the_time_of_day(tmp_path):
+    encoding = [{"column": "a", "part": part, "missing": 1.0} for part in ("days", "month", "weekday")]
+    x, _ = values(tmp_path, {"inputs": X, "encoding": encoding}, "a,b\n2024-03-14 17:30,1\n,2\n")
+    assert x == [[19796, 3, 3], [1, 1, 1]]
 
 
 def model(*features, dtype="float64", width=2):

@@ -92,7 +92,7 @@ def test_table_in_a_random_dialect_is_read_back(seed, tmp_path):
     chance = random.Random(seed)
     rows = parcels(chance.choice([40, 250]), seed)
     point, group = chance.choice([(".", ""), (".", ","), (".", "'"), (",", ""), (",", "."), (",", "\xa0")])
-    spelling = chance.choice(["%Y-%m-%d", "%m/%d/%Y", "%d/%m/%y", "%d.%m.%Y", "%d-%b-%Y", "%B %d, %Y", "%Y/%m/%d 9:30"])
+    spelling = chance.choice(["%Y-%m-%d", "%m/%d/%Y", "%d/%m/%y", "%d.%m.%Y", "%d-%b-%Y", "%B %d, %Y", "%Y/%m/%d 0:00"])
     cells = changed(rows, "shipped", lambda day: day.strftime(spelling))
     for column in ("weight", "price"):
         cells = changed(cells, column, lambda value: f"{value:,}".translate({ord("."): point, ord(","): group}))

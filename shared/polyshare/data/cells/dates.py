@@ -1,4 +1,4 @@
-"""Cells that are dates, in any usual spelling. The time of day is not used."""
+"""Cells that are dates, in any usual spelling. The module `times` reads the time of day."""
 
 from __future__ import annotations
 
@@ -15,7 +15,6 @@ from polyshare.data.cells import words
 from polyshare.data.options import Options
 from polyshare.data.table import Cells, distinct, texts
 
-PARTS = ("days", "month", "weekday")
 ORDERS = ("dmy", "mdy", "ymd")
 _TIME = (
     r"(?i)(?:T|,? +(?:at )?)\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?:.?[ap]\.?m\.?)?(?: ?[a-z]{1,4})?(?: ?[-+][\d:]{2,5})?"

@@ -49,7 +49,7 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
     elif _assumed(table, options, has_commas=False) == ".":
         found = _plain(cells, room)
     found = found or _spelled(table, name, options)
-    codes = [float(word) for word in options.missing or () if re.fullmatch(r"-?(\d+\.?\d*|inf)", word)]
+    codes = [float(word) for word in options.missing or () if words.MISSING_NUMBER.fullmatch(word)]
     return replace(found, values=np.where(np.isin(found.values, codes), np.nan, found.values)) if codes else found
 
 

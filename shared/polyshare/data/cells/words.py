@@ -19,12 +19,15 @@ _NOT_A_VALUE = (
     "-", "--", "---", "–", "—", ".", "..", "...", ":", "*", "??", "none", "nil", "missing", "unknown", "undefined",
     "n.a.", "n.a", "n.d.", "k.a.", "-nan", "(null)", "(blank)", "not available", "no data",
 )  # fmt: skip
+MISSING_NUMBER = re.compile(r"-?(\d+\.?\d*|inf)")
 NO_VALUE = frozenset(word.lower() for word in (*_MISSING, *_NOT_A_VALUE))  # among numbers and dates, in any case
 
 
 def missing_texts(options: Options) -> frozenset[str]:
-    """The words for a missing value among texts."""
-    return _MISSING if options.missing is None else frozenset(("", *options.missing))
+    """The words for a missing value among texts. Stated words replace the usual ones, and numbers add to them."""
+    stated = options.missing or ()
+    keeps_usual = all(map(MISSING_NUMBER.fullmatch, stated))
+    return frozenset((*_MISSING, *stated)) if keeps_usual else frozenset(("", *stated))
 
 
 def missing_values(options: Options) -> frozenset[str]:

@@ -12,36 +12,21 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data import layout
+from polyshare.data.cells.prose import Weights
 from polyshare.data.encoding import Encoding
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
-from polyshare.data.options import Options
+from polyshare.data.options import TRAINING, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
-from polyshare.data.training import inference, samples, target
+from polyshare.data.training import inference, pitfalls, samples, splitting, target
+from polyshare.data.training.folds import Split
 from polyshare.data.training.inference import joined
-from polyshare.data.training.tables import Tables
+from polyshare.data.training.rows import Encoded, Rows, fingerprints, with_words
+from polyshare.data.training.tables import Features, Tables
 
 SPLITS = ("train", "validation", "test")
 _MANY_CLASSES = 10  # more whole numbers than this may be a quantity
 _MAX_UNKNOWN_LABELS = 0.1  # the share of validation or test rows whose label no training row has
-
-
-@dataclass(frozen=True)
-class Rows:
-    """`x` is float64 (rows, features), or for images uint8 (rows, 3, size, size)."""
-
-    x: np.ndarray
-    y: np.ndarray
-
-
-@dataclass(frozen=True)
-class Encoded:
-    """The rows of each split, and the part of signature.json that says how to read further rows."""
-
-    train: Rows
-    validation: Rows | None
-    test: Rows | None
-    rules: dict[str, Any]
 
 
 @dataclass
@@ -62,15 +47,15 @@ class Dataset:
 
     `parameters` are those of `Options`; `images` says whether the trainer takes images.
 
-    Reading has two steps. The constructor reads the files and their labels, so that the trainer can choose its task by
-    `has_classes`. `encode` then makes the features, and checks the splits against each other.
+    Reading has two steps. The constructor reads the files and their labels, so that the trainer can choose its model by
+    `has_classes`. `encode` then makes the features, checks the splits against each other, and chooses the validation.
     """
 
     def __init__(self, channels: Path, parameters: Mapping[str, str], *, images: bool = False) -> None:
-        self._parameters = dict(parameters)
+        self._parameters = {name: text for name, text in parameters.items() if name not in TRAINING}
         self.report = Report()
         self._parts = {split: _Parts() for split in SPLITS}
-        options = Options.of(parameters)
+        self._options = options = Options.of(parameters)
         everything = _files_in(channels)
         chosen = layout.chosen(everything, options)
 
@@ -90,30 +75,48 @@ class Dataset:
 
         self._label_origin = "the folder of each file" if sample_files else "y"
         self._labels = self._all_labels()
-        self.has_classes = self.has_images or target.has_classes(self._labels[: self._parts["train"].rows])
+        self.has_classes = self._has_classes(self._labels[: self._parts["train"].rows])
         self._report_files([one.name for one in everything])
 
-    def encode(self, *, classifies: bool, fill: bool, like: Encoding | None = None) -> Encoded:
+    def encode(self, *, classifies: bool, fill: bool, like: Encoding | None = None, sparse: bool = False) -> Encoded:
         """Make the rows; call it only once. `fill` replaces missing numbers by the column's median.
 
-        `like` is the encoding of a base model, which is used instead of an inferred one.
+        `like` is the encoding of a base model, which is used instead of an inferred one. With `sparse`, an X with words
+        is a matrix of SciPy.
         """
-        rules = self._encode_tables(fill=fill, like=like)
-        pa.default_memory_pool().release_unused()
+        tables, self._tables = self._tables, None  # the cells take more memory than X
+        features = tables.encode(fill=fill, like=like, sparse=sparse) if tables else Features([], {}, {})
+        rules = self._add_tables(tables, features) if tables else {}
         shape = self._row_shape()
         if not rules:
             unit = "pixels" if self.has_images else "numbers"
             self.report.add("features", f"{' × '.join(map(str, shape))} {unit}")
         rows = self._take_rows(classifies=classifies)
         self.report.add("rows", ", ".join(f"{len(one.y):,} {split}" for split, one in rows.items()))
-        training = rows.pop("train")
-        classes = np.unique(training.y) if classifies else None
-        self._check_task(classes)
-        for split, held_out in rows.items():
-            if classes is not None:
-                self._check_labels(split, held_out, classes)
-            self._check_overlap(split, held_out, training)
-        return Encoded(training, rows.get("validation"), rows.get("test"), rules)
+        self._check_splits(rows, features.words, classifies=classifies)
+        split = self._examine(tables, features.encoding, rows["train"], classifies=classifies)
+        del tables
+        pa.default_memory_pool().release_unused()
+        for name, words in features.words.items():
+            rows[name] = with_words(rows[name], words, len(features.encoding), sparse=sparse)
+        return Encoded(rows["train"], rows.get("validation"), rows.get("test"), rules, classifies, split, self.report)
+
+    def check_model(self, name: str, *, classifies: bool) -> None:
+        """Raises Unreadable if a model that only classifies, or only regresses, contradicts the target or the task."""
+        if classifies and not self.has_classes:
+            raise Unreadable(
+                f"{name} is a classifier, but the target is a quantity. Choose a regressor such as ridge or "
+                "random_forest, or use --param task=classification if each number is a class"
+            )
+        if not classifies and self._options.task == "classification":
+            raise Unreadable(f"{name} is a regressor, but the parameter task says classification")
+
+    def _has_classes(self, labels: np.ndarray) -> bool:
+        if self._options.task:
+            return self._options.task == "classification"
+        if self.has_images or target.has_classes(labels):
+            return True
+        return self._tables is None and target.are_class_numbers(labels)
 
     def _add_arrays(self, split: str, files: Sequence[Source], options: Options) -> None:
         parts = self._parts[split]
@@ -123,7 +126,7 @@ class Dataset:
             parts.y.append(y)
 
     def _add_labels(self, tables: Tables) -> None:
-        """Add the files and labels of the tables. Their X follows in `_encode_tables`."""
+        """Add the files and labels of the tables. Their X follows in `_add_tables`."""
         for split, found in tables.tables.items():
             self._parts[split].files += [table.file for table in found]
             self._parts[split].y += tables.labels[split]
@@ -145,23 +148,21 @@ class Dataset:
         if unused:
             self.report.add("unused", listed(unused))
 
-    def _encode_tables(self, *, fill: bool, like: Encoding | None) -> dict[str, Any]:
-        """Add the X of the tables, and return the rules for reading further rows. Without tables there are no rules."""
-        tables, self._tables = self._tables, None  # the cells take more memory than X
-        if tables is None:
-            return {}
-        used, rows = tables.encode(fill=fill, like=like)
-        for split, x in rows.items():
+    def _add_tables(self, tables: Tables, features: Features) -> dict[str, Any]:
+        """Add the X of the tables, and return the rules for reading further rows."""
+        if features.words and any(parts.x for parts in self._parts.values()):
+            raise Unreadable("tables with free text can't be mixed with arrays: choose with --param files=PATTERN")
+        for split, x in features.x.items():
             self._parts[split].x.append(x)
         self._label_origin = f"{tables.target.name!r}, {tables.reason}"
-        self.report.add("features", inference.describe(used))
+        self.report.add("features", inference.describe(features.encoding))
         reading = {
             "columns": tables.columns,
             "header": tables.has_header,
             "parameters": self._parameters,
             "decimal": tables.decimal,
         }
-        return {"encoding": used, "target": tables.target.name, "reading": reading}
+        return {"encoding": features.encoding, "target": tables.target.name, "reading": reading}
 
     def _row_shape(self) -> tuple[int, ...]:
         """The shape of one row of X, which must be the same in all files."""
@@ -184,6 +185,36 @@ class Dataset:
                 parts.x.clear()  # so that X is not in memory twice
         return rows
 
+    def _check_splits(self, rows: dict[str, Rows], words: dict[str, Weights], *, classifies: bool) -> None:
+        classes = np.unique(rows["train"].y) if classifies else None
+        self._check_task(classes)
+        for split in SPLITS[1:]:
+            if split not in rows:
+                continue
+            if classes is not None:
+                self._check_labels(split, rows[split], classes)
+            own, trained = (fingerprints(rows[name].x, words.get(name)) for name in (split, "train"))
+            if same := int(np.isin(own, trained).sum()):
+                self.report.warn(
+                    f"{same:,} of {counted(len(own), f'{split} row')} are also training rows: the score may be too high"
+                )
+
+    def _examine(self, tables: Tables | None, used: Encoding, training: Rows, *, classifies: bool) -> Split:
+        """Choose the validation, and warn of what would make its score misleading."""
+        x, y = training.x, training.y
+        if tables is None or sum(map(len, tables.tables["train"])) != len(y):
+            return splitting.without_table(self._options, len(y))
+        split = tables.chooser.choose(used, x, y, classifies=classifies)
+        for name in tables.tables.keys() - {"train"}:
+            tables.chooser.check_held_out(name, tables.tables[name])
+        numbers = pitfalls.number_columns(used, x)
+        if y.dtype.kind != "U":
+            numbers[tables.target.name] = y
+        pitfalls.check_codes(numbers, self._options.missing or (), self.report)
+        time = split.time.column if split.time else None
+        pitfalls.check_giveaways(used, x, y, self.report, classifies=classifies, time=time)
+        return split
+
     def _check_task(self, classes: np.ndarray | None) -> None:
         """Report the target and the task, and refuse a classification with one class."""
         if classes is None:
@@ -196,7 +227,7 @@ class Dataset:
                 "a classifier needs two or more (--param target=…)"
             )
         if classes.dtype.kind == "i" and len(classes) > _MANY_CLASSES:
-            self.report.notice("each whole number is a class. For a quantity, choose a regressor (--param estimator=…)")
+            self.report.notice("each whole number is a class. For a quantity, use --param task=regression")
 
     def _check_labels(self, split: str, rows: Rows, classes: np.ndarray) -> None:
         """Warn of a few labels that no training row has, and refuse many."""
@@ -210,13 +241,6 @@ class Dataset:
                 f"{listed(map(repr, classes.tolist()))}. Correct the labels, or train without this file"
             )
         self.report.warn(f"{problem}: counted as wrong")
-
-    def _check_overlap(self, split: str, rows: Rows, training: Rows) -> None:
-        """Warn of rows that are also training rows."""
-        if same := int(np.isin(_fingerprints(rows.x), _fingerprints(training.x)).sum()):
-            self.report.warn(
-                f"{same:,} of {counted(len(rows.y), f'{split} row')} are also training rows: the score may be too high"
-            )
 
 
 def _files_in(channels: Path) -> list[Source]:
@@ -255,7 +279,3 @@ def _no_training_data(files: Sequence[Source]) -> Unreadable:
         f"read {layout.FORMATS}; and folders <class>/<file> of .npy, .csv or, with uv:torch, JPEG and PNG. "
         "Name a table of another suffix with --param files=NAME, or use your own trainer (--source)"
     )
-
-
-def _fingerprints(x: np.ndarray) -> np.ndarray:
-    return np.fromiter((hash(row.tobytes()) for row in x), np.int64, len(x))

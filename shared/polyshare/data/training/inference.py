@@ -12,12 +12,12 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data import encoding
-from polyshare.data.cells import dates, numbers, words
+from polyshare.data.cells import dates, numbers, times, words
 from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files.grid import TOTAL
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.report import Report, counted, listed
 from polyshare.data.table import Table
 
 MAX_CATEGORIES = 40  # per column, the most frequent
@@ -32,10 +32,12 @@ _NUMBERS_PER_MISTAKE = 9
 _MAX_MISSING_WORDS, _MISSING_PER_NUMBER = 5, 4
 _TEXTS_PER_NUMBER = 10  # with more texts, the numbers among them get no warning
 _DATE_TABLES, _DATE_TEXTS = 20, 50  # the tables, and the different texts of each, that are examined for dates
-_TIME_ROWS = 100  # the rows that are examined for a time of day
+_CYCLES = {"hour": 4, "weekday": 3, "month": 2}  # the most waves per day, week and year
+_MIN_SPANS = {"hour": 1, "weekday": 6, "month": 330}  # days; a cycle that the data don't go round would mislead
+_MIN_MONTH = 28  # days
 _UNIQUE_SHARE = 0.9  # the least share of different values in an identifier
 _MEDIAN_OF = 10_000  # evenly spaced rows of a column without gaps
-_IDENTIFIER = re.compile(
+IDENTIFIER = re.compile(
     r"(?i:(.*[\W_])?id|identifier|obs|index|idx|row[\W_]?(names?|number|no)?|n[or]\.?|#)|.*[a-z]I[dD]"
 )
 
@@ -51,19 +53,23 @@ def infer(
 
     with ThreadPoolExecutor(pa.cpu_count()) as pool:
         parsed = list(pool.map(read, range(len(names))))
-    orders = cache(lambda: _orders(tables, [name for name in names if has_dates(tables, name, options)], options))
+    common_order = cache(
+        lambda: date_order(tables, [name for name in names if has_dates(tables, name, options)], options)
+    )
     found: Encoding = []
     for name, columns in zip(names, parsed, strict=True):
         if is_numeric(tables, name, columns, options, report):
             found += _number(tables, name, columns, options, report, fill=fill, alone=len(names) == 1)
-        elif name not in map(tables[0].find, options.categories) and has_dates(tables, name, options):
-            found += _date(tables, name, orders, options, report)
+        elif name in map(tables[0].find, options.categories):
+            found += _categories(tables, name, options, report)
+        elif has_dates(tables, name, options):
+            found += _date(tables, name, common_order, options)
+        elif has_times(tables, name, options):
+            found += _time_of_day(tables, name)
         else:
             found += _categories(tables, name, options, report)
     if not found:
-        reasons = [text for topic, text in report.lines if topic == "left out"]
-        why = f"left out: {'; '.join(reasons[-5:])}"
-        raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
+        return found, np.empty((sum(map(len, tables)), 0))
     by_table = (dict(zip(names, columns, strict=True)) for columns in zip(*parsed, strict=True))
     fits = [one["column"] for one in found] == list(names)
     parts = [
@@ -107,6 +113,24 @@ def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:
     if all(re.fullmatch(r"\d{4}[-/]\d\d", text) and (int(text[2:4]) + 1) % 100 == int(text[5:]) for text in sample):
         return False  # seasons, such as 2010-11
     return sum(dates.looks_like(text) and not text.isdecimal() for text in sample) * 2 > len(sample)
+
+
+def has_times(tables: Sequence[Table], name: str, options: Options) -> bool:
+    """Whether all of a column's values are times of day."""
+    heads = [table.columns[name][:_DATE_TEXTS] for table in tables[:_DATE_TABLES]]
+    if all(np.isnan(times.alone(head)).all() for head in heads):
+        return False
+    absent = words.missing_values(options)
+    texts = [
+        text for text in words.count((table.columns[name] for table in tables), options) if text.lower() not in absent
+    ]
+    return not np.isnan(times.alone(pa.chunked_array([texts], pa.string()))).any()
+
+
+def date_order(tables: Sequence[Table], names: Sequence[str], options: Options) -> str | None:
+    """The order of day, month and year, if only one fits these columns."""
+    fitting = _orders(tables, names, options)
+    return fitting[0] if len(fitting) == 1 else None
 
 
 def joined(parts: Sequence[np.ndarray]) -> np.ndarray:
@@ -154,7 +178,7 @@ def _number(
 
 
 def _is_index(table: Table, name: str, columns: Sequence[Numbers]) -> bool:
-    if name not in table.unnamed and not _IDENTIFIER.fullmatch(name):
+    if name not in table.unnamed and not IDENTIFIER.fullmatch(name):
         return False
     if not all(np.all(one.values == np.floor(one.values)) for one in columns):
         return False
@@ -163,21 +187,38 @@ def _is_index(table: Table, name: str, columns: Sequence[Numbers]) -> bool:
     return all(len(np.unique(one.values)) >= _UNIQUE_SHARE * len(one.values) for one in columns)
 
 
-def _date(
-    tables: Sequence[Table], name: str, of_all_columns: Callable[[], list[str]], options: Options, report: Report
-) -> Encoding:
-    if any(re.search(r"[1-9]\d?:\d\d", text) for text in tables[0].columns[name][:_TIME_ROWS].to_pylist() if text):
-        report.add("left out", f"the time of day in column {name!r}")
+def _date(tables: Sequence[Table], name: str, common_order: Callable[[], str | None], options: Options) -> Encoding:
+    """The day, and waves for each cycle that the dates go round."""
     fitting = _orders(tables, [name], options)
-    if len(fitting) == 2:
-        fitting = of_all_columns()
     order = fitting[0] if len(fitting) == 1 else None
-    days = joined([encoding.days_of(table, name, order, options) for table in tables])
-    median = np.floor([np.nanmedian(days)])
-    about = {"column": name}
+    if len(fitting) == 2:
+        order = common_order()
+    days = joined([encoding.moments_of(table, name, order, options) for table in tables])
+    found: Encoding = [{"column": name, "time": "days", "missing": float(np.nanmedian(days))}]
     if order:
-        about["order"] = order
-    return [{**about, "part": part, "missing": float(dates.part(median, part)[0])} for part in dates.PARTS]
+        found[0]["order"] = order
+    different = np.unique(days[~np.isnan(days)])
+    is_monthly = len(different) > 1 and np.diff(different).min() >= _MIN_MONTH  # its weekdays are accidents
+    for cycle, span in _MIN_SPANS.items():
+        if np.ptp(different) >= span and not (cycle == "weekday" and is_monthly):
+            found += _waves(name, cycle, different)
+    return found
+
+
+def _time_of_day(tables: Sequence[Table], name: str) -> Encoding:
+    hours = joined([times.alone(table.columns[name]) for table in tables])
+    hour = {"column": name, "time": "hour", "missing": float(np.nanmedian(hours))}
+    return [hour, *_waves(name, "hour", hours[~np.isnan(hours)] / times.HOURS)]
+
+
+def _waves(name: str, cycle: str, days: np.ndarray) -> Encoding:
+    """As many waves as the different hours, weekdays or months of these days can tell apart."""
+    most = min(_CYCLES[cycle], len(np.unique(times.position(days, cycle))) // 2)
+    return [
+        {"column": name, "time": cycle, "wave": wave, "cycles": cycles}
+        for cycles in range(1, most + 1)
+        for wave in ("sin", "cos")
+    ]
 
 
 def _orders(tables: Sequence[Table], names: Sequence[str], options: Options) -> list[str]:
@@ -191,7 +232,9 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         return []
     stated = name in map(tables[0].find, options.categories)
     if not stated and len(counts) > max(MAX_CATEGORIES, counts.total() / _MIN_REPEATS):
-        report.add("left out", f"column {name!r} has texts that hardly repeat (--param categories={name})")
+        report.add(
+            "left out", f"column {name!r} has texts that hardly repeat (--param categories={name} or texts={name})"
+        )
         return []
     frequencies = dict(counts) if stated else _merge_spellings(name, counts, report)
     if any(map(TOTAL.fullmatch, counts)):
@@ -218,15 +261,7 @@ def _merge_spellings(name: str, counts: Counter[str], report: Report) -> dict[st
 
 def describe(found: Encoding) -> str:
     """`8 from numbers (weight, price), dates (shipped)`"""
-    kinds: dict[str, dict[str, None]] = {"numbers": {}, "dates": {}, "categories": {}}
+    kinds: dict[str, dict[str, None]] = {"numbers": {}, "dates": {}, "categories": {}, "texts": {}}
     for one in found:
-        kinds[_kind(one)][one["column"]] = None
+        kinds[encoding.kind_of(one)][one["column"]] = None
     return f"{len(found):,} from " + ", ".join(f"{kind} ({listed(names)})" for kind, names in kinds.items() if names)
-
-
-def _kind(feature: Feature) -> str:
-    if "equals" in feature:
-        return "categories"
-    if "part" in feature:
-        return "dates"
-    return "numbers"

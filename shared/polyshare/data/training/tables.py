@@ -10,6 +10,7 @@ import numpy as np
 
 from polyshare.data import encoding, layout
 from polyshare.data.cells import numbers
+from polyshare.data.cells.prose import Weights
 from polyshare.data.encoding import Encoding
 from polyshare.data.files import formats
 from polyshare.data.files.header import Expected
@@ -17,7 +18,8 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
 from polyshare.data.table import Table, key
-from polyshare.data.training import inference
+from polyshare.data.training import inference, vocabulary
+from polyshare.data.training.splitting import Chooser
 from polyshare.data.training.target import Target
 
 _TARGET_NAMES = ("target", "label", "labels", "class", "outcome")
@@ -33,11 +35,21 @@ class _File:
     required: bool
 
 
+@dataclass(frozen=True)
+class Features:
+    """By split, `x` has the features of `encoding` up to the first word, and `words` has the others."""
+
+    encoding: Encoding
+    x: dict[str, np.ndarray]
+    words: dict[str, Weights]
+
+
 class Tables:
     """Reads the tables of all splits and chooses the target. Raises Unreadable.
 
     The training tables define `columns`, `has_header` and `decimal`. `reason` says why the target is that column.
     By split, `tables` has the labelled rows of each file, and `labels` has their labels in the same order.
+    `chooser` chooses how the training rows are validated.
     """
 
     def __init__(self, splits: layout.Splits, everything: Sequence[Source], options: Options, report: Report) -> None:
@@ -59,7 +71,6 @@ class Tables:
 
         name, self.reason = self._choose_target(first, usable, held_out.get("test", []), everything)
         self.target = Target.infer(training, name, self.options, report)
-        self._features = [one for one in usable if one != name]
         if dropped:
             report.add("left out", f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
 
@@ -69,23 +80,51 @@ class Tables:
             for table in tables:
                 self._add(split, self._with_training_names(table))
 
-    def encode(self, *, fill: bool, like: Encoding | None) -> tuple[Encoding, dict[str, np.ndarray]]:
-        """The encoding, and X by split. The encoding is `like`, or else it is inferred from the training tables."""
+        self.chooser = Chooser(self.tables["train"], [one for one in self.columns if one != name], self.options, report)
+        self._features = self._without_group([one for one in usable if one != name])
+
+    def encode(self, *, fill: bool, like: Encoding | None, sparse: bool) -> Features:
+        """The features of `like`, or else those that the training tables suggest. `sparse` allows more words."""
         x = {}
         if like:
-            used = like
             self._report_ignored(like)
+            plain = [one for one in like if "word" not in one]
+            words = [one for one in like if "word" in one]
         else:
-            used, x["train"] = inference.infer(
-                self.tables["train"], self._features, self.options, self.report, fill=fill
-            )
+            plain, words, x["train"] = self._infer(fill=fill, sparse=sparse)
+        weights = {}
         for split, tables in self.tables.items():
+            self._need_columns(tables, plain + words)
             if split not in x:
-                x[split] = self._apply(used, tables)
+                x[split] = inference.joined([encoding.apply(plain, one, self.options, self.report) for one in tables])
             ends = np.cumsum([len(table) for table in tables])
             for table, rows in zip(tables, np.split(x[split], ends[:-1]), strict=True):
-                self._check_values(table, rows, used, finite=fill)
-        return used, x
+                self._check_values(table, rows, plain, finite=fill)
+            if words:
+                weights[split] = vocabulary.weights(tables, words, self.report)
+        return Features(plain + words, x, weights)
+
+    def _infer(self, *, fill: bool, sparse: bool) -> tuple[Encoding, Encoding, np.ndarray]:
+        """The features other than words, the words, and the training rows without the words."""
+        tables = self.tables["train"]
+        texts = [name for name in self._features if vocabulary.is_free_text(tables, name, self.options)]
+        others = [name for name in self._features if name not in texts]
+        plain, x = inference.infer(tables, others, self.options, self.report, fill=fill)
+        words = vocabulary.infer(tables, texts, self.report, sparse=sparse)
+        if not plain and not words:
+            reasons = [text for topic, text in self.report.lines if topic == "left out"]
+            why = f"left out: {'; '.join(reasons[-5:])}"
+            raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
+        return plain, words, x
+
+    def _without_group(self, names: list[str]) -> list[str]:
+        """The group is no feature, because the model is validated for groups that it doesn't know."""
+        group = self.chooser.group
+        is_wanted = group in map(self.tables["train"][0].find, (*self.options.numbers, *self.options.categories))
+        if group not in names or is_wanted or len(names) == 1:
+            return names
+        self.report.add("left out", f"column {group!r} names the groups of the validation (--param categories={group})")
+        return [name for name in names if name != group]
 
     def _read_training(self, sources: Sequence[Source]) -> list[Table]:
         """The training tables, all with the same columns in the same order."""
@@ -145,7 +184,7 @@ class Tables:
     def _dropped_columns(self, table: Table) -> set[str]:
         """The columns of the parameter `drop`. Raises Unreadable if any parameter lists an unknown column."""
         dropped = set(map(table.need, self.options.drop))
-        for name in (*self.options.numbers, *self.options.categories):
+        for name in (*self.options.numbers, *self.options.categories, *self.options.texts):
             table.need(name)
         return dropped
 
@@ -162,6 +201,11 @@ class Tables:
         if not named:
             raise Unreadable(f"the parameter drop leaves no column of {table.file}")
         likely = [name for name in named if key(name) in _TARGET_NAMES]
+        if len(named) > 1 and vocabulary.is_free_text([table], named[-1], self.options):
+            if likely:
+                return likely[0], "by its name, since the last column has free text"
+            if len(named) == 2:
+                return named[0], "the only column beside the free text"
         if likely and named[-1] not in likely:
             self.report.warn(f"the target is the last column, not {likely[0]!r} (--param target={likely[0]})")
         return named[-1], "the last column"
@@ -190,12 +234,10 @@ class Tables:
         if ignored := set(self._features) - used:
             self.report.add("left out", f"column {listed(map(repr, sorted(ignored)))}, which the base model lacks")
 
-    def _apply(self, used: Encoding, tables: list[Table]) -> np.ndarray:
-        """The X of these tables, one below the other."""
+    def _need_columns(self, tables: list[Table], used: Encoding) -> None:
         for table in tables:
             for name in encoding.columns_of(used):
                 table.need(name, f". Use --param target={name} if that is the target, else drop={name}")
-        return inference.joined([encoding.apply(used, table, self.options, self.report) for table in tables])
 
     def _check_values(self, table: Table, x: np.ndarray, used: Encoding, *, finite: bool) -> None:
         """Warn of infinities, or refuse them if X must be `finite`. Warn of a last row that is an unlabelled total."""

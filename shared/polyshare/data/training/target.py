@@ -17,6 +17,7 @@ from polyshare.data.training import inference
 
 _MOST_CLASSES = 50  # whole numbers with more values are quantities
 _FEW_CLASSES = 5  # so few whole numbers are classes even if they don't repeat
+_MIN_ROWS_OF_CLASS = 5
 _FEW_TEXTS = 20  # so few texts are classes even if they don't repeat
 _MANY_MISSING = 0.1  # a larger share of rows without a label gets a warning
 _MANY_NONE = 0.1  # "None" is a class if a larger share of the rows has it
@@ -76,6 +77,12 @@ def has_classes(labels: np.ndarray) -> bool:
     if labels.dtype.kind == "U":
         return True
     return _are_whole(labels) and len(np.unique(labels)) <= min(_MOST_CLASSES, max(_FEW_CLASSES, len(labels) * 2 // 3))
+
+
+def are_class_numbers(labels: np.ndarray) -> bool:
+    """Whether labels are all the numbers from 0 or 1 to the largest, each several times."""
+    values, counts = np.unique(labels, return_counts=True)
+    return bool(values[0] in (0, 1) and np.all(np.diff(values) == 1) and counts.min() >= _MIN_ROWS_OF_CLASS)
 
 
 def typed(labels: np.ndarray, *, classifies: bool) -> np.ndarray:

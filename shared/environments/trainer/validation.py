@@ -1,0 +1,183 @@
+"""Trains a model, and scores it on rows that it did not learn from."""
+
+from __future__ import annotations
+
+import io
+import json
+import math
+from collections.abc import Callable
+from contextlib import nullcontext, redirect_stdout
+from dataclasses import dataclass
+from typing import Any
+
+import data
+import numpy as np
+from data import Refused
+
+from polyshare.data import scores
+from polyshare.data.report import Report, counted
+from polyshare.data.scores import Answers
+from polyshare.data.training.folds import Fold, with_every_class
+from polyshare.data.training.rows import Encoded, Rows
+
+_TITLES = {"accuracy": "accuracy", "balanced_accuracy": "balanced accuracy", "r2": "R²", "rmse": "RMSE"}
+_PERIODS = 3  # parts of the latest rows, whose scores are compared
+_UNSTEADY = {"accuracy": 0.1, "r2": 0.2}  # the difference between the parts' scores that gets a warning
+_STANDARD_ERRORS = 4.5  # of a part's score; the parts hardly ever differ more by chance
+_MIN_PART = 10  # rows
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """One fit. A model that stops early measures its rounds on `held_out`, or else trains for `rounds`, if stated."""
+
+    trained: Rows
+    held_out: Rows | None = None
+    rounds: int | None = None
+
+
+@dataclass(frozen=True)
+class Fitted:
+    """`predict` answers with labels or numbers. `rounds` is the best number of rounds or epochs."""
+
+    model: Any
+    predict: Callable[[Any], np.ndarray]
+    rounds: int = 0
+
+
+Fit = Callable[[Attempt], Fitted]
+
+
+def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, float]]:
+    """The model, which is that of the last call of `fit`, and its metrics. Adds the scores to the report."""
+    found: dict[str, Answers] = {}
+    if rows.validation is not None:
+        rows.report.add("validation", f"the {counted(len(rows.validation.y), 'row')} of the validation files")
+        final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows) if stops_early else None))
+        found["validation"] = _answers(final, rows.train, rows.validation, rows)
+    elif stops_early or rows.test is None:
+        final, found = _validate(fit, rows, stops_early=stops_early)
+    else:
+        final = fit(Attempt(rows.train))
+    if rows.test is not None:
+        found["test"] = _answers(final, rows.train, rows.test, rows)
+
+    own = scores.metrics(final.predict(rows.train.x), rows.train.y, classifies=rows.classifies)
+    metrics = {"train_rows": len(rows.train.y), "train_score": own[scores.main_metric(classifies=rows.classifies)]}
+    for split, answers in found.items():
+        prefix = "" if split == "test" else f"{split}_"
+        metrics |= {prefix + name: value for name, value in answers.metrics().items()}
+        metrics[f"{split}_rows"] = len(answers.true)
+        _report_score(split, answers, rows.report)
+    if found:
+        split = "test" if "test" in found else "validation"
+        evaluation = {"split": split, **found[split].counts(np.unique(rows.train.y))}
+        (data.ROOT / "output/evaluation.json").write_text(json.dumps(evaluation) + "\n", "utf-8")
+    return final, metrics
+
+
+def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, Answers]]:
+    """Fit and score a model for each fold of the training rows. Returns the final model, and the folds' answers."""
+    folds = _folds(rows)
+    if not folds:
+        why = "there are too few rows, times or groups" if rows.split.holds_out else rows.split.reason
+        rows.report.add("validation", f"none; {why}")
+        return fit(Attempt(rows.train)), {}
+    parts, rounds = [], []
+    for at, fold in enumerate(folds):
+        trained, held_out = rows.train.take(fold.trained), rows.train.take(fold.held_out)
+        print(f"validation {at + 1} of {len(folds)}: training on {len(trained.y)} rows")
+        try:
+            with _quiet() if at else nullcontext():  # the log's curves are those of the first fold
+                fitted = fit(Attempt(trained, held_out if stops_early else None))
+        except Refused as error:
+            rows.report.warn(f"there is no validation score, because a part of the rows is not enough: {error}")
+            return fit(Attempt(rows.train)), {}
+        # The most frequent class of a fold's own training rows would be too rare among its held-out rows.
+        parts.append(_answers(fitted, trained if rows.split.time else rows.train, held_out, rows))
+        rounds.append(fitted.rounds)
+    del trained, held_out
+    rows.report.add("validation", rows.split.describe(folds))
+    _check_steadiness(parts, folds, rows)
+    lacks_little = rows.split.is_random and len(folds) == 1  # a random tenth is not worth a second long training
+    if not (stops_early and lacks_little):
+        print(f"training on all {len(rows.train.y)} rows")
+        with _quiet():
+            fitted = fit(Attempt(rows.train, rounds=int(np.median(rounds)) if stops_early else None))
+    return fitted, {"validation": scores.pooled(parts)}
+
+
+def _folds(rows: Encoded) -> list[Fold]:
+    y = rows.train.y
+    folds = rows.split.folds(y, cross_validate=rows.test is None and rows.train.x.ndim == 2)
+    if not rows.classifies:
+        return folds
+    complete = [with_every_class(fold, y) for fold in folds]
+    if not rows.split.is_random and any(
+        len(new.trained) > len(old.trained) for old, new in zip(folds, complete, strict=True)
+    ):
+        rows.report.warn(
+            "a class occurs only in the held-out time or group, so the score says little about it. If the rows are "
+            "only sorted by their class, use --param split=random"
+        )
+    return [fold for fold in complete if len(fold.held_out)]
+
+
+def _answers(fitted: Fitted, trained: Rows, held_out: Rows, rows: Encoded) -> Answers:
+    baseline = scores.baseline(trained.y, len(held_out.y), classifies=rows.classifies)
+    return Answers(held_out.y, np.ravel(fitted.predict(held_out.x)), baseline, rows.classifies)
+
+
+def _with_known_labels(held_out: Rows, rows: Encoded) -> Rows:
+    """A loss needs a class for each row."""
+    if not rows.classifies:
+        return held_out
+    return held_out.take(np.flatnonzero(np.isin(held_out.y, rows.train.y)))
+
+
+def _report_score(split: str, answers: Answers, report: Report) -> None:
+    found = answers.metrics()
+    shown = [
+        f"{title} {_rounded(name, found[name])} (baseline {_rounded(name, found[f'{name}_baseline'])})"
+        for name, title in _TITLES.items()
+        if name in found
+    ]
+    baseline = "the most frequent class" if answers.classifies else "the mean"
+    report.add(
+        "score", f"{', '.join(shown)} on {counted(len(answers.true), f'{split} row')}; the baseline is {baseline}"
+    )
+    if answers.classifies and len(np.unique(answers.true)) == 1:
+        report.warn(f"all {split} rows have the same class, so their score says nothing about the others")
+    elif not answers.beats_baseline():
+        report.warn(f"on the {split} rows, the model is no better than always answering {baseline}")
+    elif found.get("r2", 1) <= 0:
+        report.warn(f"R² on the {split} rows is not above 0: the model explains none of their differences")
+
+
+def _check_steadiness(parts: list[Answers], folds: list[Fold], rows: Encoded) -> None:
+    """Warn if the score depends much on the period or on the groups, since the next ones will differ again."""
+    if rows.split.is_random:
+        return
+    everything = scores.pooled(parts)
+    if time := rows.split.time:
+        times = np.concatenate([time.values[fold.held_out] for fold in folds])
+        parts = [everything.take(period) for period in np.array_split(np.argsort(times, kind="stable"), _PERIODS)]
+    name = scores.main_metric(classifies=rows.classifies)
+    found = [part.metrics()[name] for part in parts if len(part.true) >= _MIN_PART]
+    by_chance = _STANDARD_ERRORS * everything.noise() * math.sqrt(len(parts))
+    if found and np.ptp(found) > max(_UNSTEADY[name], by_chance):
+        what = "period" if time else "groups"
+        rows.report.warn(
+            f"the score depends on the {what}: parts of the validation rows get {min(found):.2f} to {max(found):.2f}. "
+            "New rows can differ as much"
+        )
+
+
+def _rounded(name: str, value: float) -> str:
+    if abs(value) >= 1000:
+        return f"{value:,.0f}"
+    return f"{value:.4g}" if name == "rmse" else f"{value:z.3f}"
+
+
+def _quiet() -> redirect_stdout[io.StringIO]:
+    return redirect_stdout(io.StringIO())

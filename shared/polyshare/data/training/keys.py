@@ -1,0 +1,148 @@
+"""Finds and reads the columns that say when a row was recorded, and to which patient or machine it belongs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data import encoding
+from polyshare.data.cells import numbers, times, words
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable
+from polyshare.data.table import Cells, Table, key, texts
+from polyshare.data.training import inference
+from polyshare.data.training.folds import Key
+
+_PEOPLE = "patient|pat|pt|subject|subj|participant|person|individual|proband|donor|child|user|customer|client|speaker"
+_THINGS = (
+    "machine|maschine|device|unit|engine|motor|sensor|mote|node|station|meter|turbine|pump|battery|vehicle|animal|rat|"
+    "mouse|chick|cow|dog"
+)
+_OTHERS = "asset|equipment|building|site|plant|batch|run|profile|session|recording"  # often ordinary categories
+_NUMBERED = "id|identifier|no|nr|nbr|num|number|code|key|name|#"
+_IDENTIFIED = re.compile(
+    rf"(({_PEOPLE}|{_THINGS}|{_OTHERS})({_NUMBERED})|patient|subject|participant|id|pid|mrn|serial(no|number))"
+)
+_PERHAPS_IDENTIFIED = re.compile(f"{_PEOPLE}|{_THINGS}")  # these can also be the names of measurements
+_TIME_NAME = re.compile(
+    r"(unix|epoch|utc|local|elapsed)?(time|timestamp|datetime|date|ts|epoch|year|yr|week|day|period|quarter|step|zeit|datum)"
+    r"([(\[]?(s|ms|sec|seconds|min|h|utc|index|id|num|no)[)\]]?)?"
+)
+_BIRTH = re.compile(r"birth|born|^dob$|geburt|naissance|nacimiento|expir")
+_MIN_GROUPS = 3
+_MIN_SHARED = 0.25  # the share of rows that repeat an earlier row's group
+_MIN_TIMES = 5  # different ones
+_MAX_MISSING_TIMES = 0.1
+_HEAD = 200  # rows that show whether a column has dates
+_YEARS = 1800, 2100
+_TIMESTAMPS = (1800_00_00, 2100_00_00), (5e8, 4e9), (5e11, 4e12)  # 20240131, and Unix time in s and in ms
+_ONE_WAY = 0.8  # the share of steps in one direction among years that are sorted within each country or the like
+
+
+def column(tables: Sequence[Table], name: str) -> Cells:
+    """The cells of a column in all tables, as texts."""
+    return pa.chunked_array(
+        [chunk for one in tables for chunk in texts(one.columns[one.need(name)]).chunks], pa.string()
+    )
+
+
+def groups_of(cells: Cells, options: Options) -> np.ndarray:
+    """The group of each row, numbered from 0. A row without a value is a group of its own."""
+    values, codes = words.read(cells)
+    numbers_by_text: dict[str, int] = {}
+    absent = words.missing_texts(options)
+    numbered = [
+        -1 if text in absent else numbers_by_text.setdefault(words.fold(text), len(numbers_by_text)) for text in values
+    ]
+    groups = np.array(numbered)[codes]
+    missing = np.flatnonzero(groups < 0)
+    groups[missing] = len(numbers_by_text) + np.arange(len(missing))
+    return np.asarray(groups)
+
+
+def repeats(groups: np.ndarray, least: int = _MIN_GROUPS) -> bool:
+    """Whether there are enough groups, and enough rows that share theirs."""
+    sizes = np.bincount(groups)
+    return bool(np.sum(sizes > 1) >= least and 1 - np.count_nonzero(sizes) / len(groups) >= _MIN_SHARED)
+
+
+def are_together(groups: np.ndarray) -> bool:
+    """Whether the rows of each group follow each other, apart from a few exceptions."""
+    return bool(np.count_nonzero(np.diff(groups)) < 1.2 * len(np.unique(groups)))
+
+
+def find_groups(tables: Sequence[Table], names: Sequence[str], options: Options) -> str | None:
+    """The first column that is named like the identifier of a person or a thing, and whose values repeat."""
+    for name in names:
+        is_identifier = _IDENTIFIED.fullmatch(key(name))
+        if not is_identifier and not _PERHAPS_IDENTIFIED.fullmatch(key(name)):
+            continue
+        groups = groups_of(column(tables, name), options)
+        has_numbers = not np.isnan(numbers.read(tables[0].head(_HEAD), name, options).values).all()
+        if repeats(groups) and (is_identifier or not has_numbers or are_together(groups)):
+            return name
+    return None
+
+
+def times_of(tables: Sequence[Table], name: str, options: Options, order: str | None = None) -> np.ndarray:
+    """The dates, times of day or numbers of a column, with NaN for gaps. Raises Unreadable."""
+    heads = [table.head(_HEAD) for table in tables]
+    if inference.has_dates(heads, name, options):
+        order = order or inference.date_order(tables, [name], options)
+        return inference.joined([encoding.moments_of(table, name, order, options) for table in tables])
+    if inference.has_times(heads, name, options):
+        return times.alone(column(tables, name))
+    return inference.joined([encoding.numbers_of(table, name, "", options, Report()) for table in tables])
+
+
+def find_time(tables: Sequence[Table], names: Sequence[str], options: Options, orders: dict[str, str]) -> Key | None:
+    """The column that best tells when rows were recorded. `orders` has those of day and month.
+
+    Dates count, and so do numbers under a name such as `time`, if they are timestamps or are in order. Years in no
+    order don't count: they are more likely those of a car or a house.
+    """
+    heads = [table.head(_HEAD) for table in tables]
+    found: dict[tuple[bool, bool], Key] = {}  # the first column of each rank
+    for name in names:
+        has_dates = not _BIRTH.search(key(name)) and inference.has_dates(heads, name, options)
+        if has_dates or _TIME_NAME.fullmatch(key(name)):
+            with suppress(Unreadable):
+                values = times_of(tables, name, options, orders.get(name))
+                if _are_times(values, has_dates=has_dates):
+                    found.setdefault((_is_sorted(values), has_dates), Key(values, name))
+    return found[max(found)] if found else None
+
+
+def _are_times(values: np.ndarray, *, has_dates: bool) -> bool:
+    known = values[~np.isnan(values)]
+    if len(known) < (1 - _MAX_MISSING_TIMES) * len(values) or len(np.unique(known)) < _MIN_TIMES:
+        return False
+    if has_dates or _is_sorted(known) or any(_is_within(known, *bounds) for bounds in _TIMESTAMPS):
+        return True
+    steps = np.sign(np.diff(known))
+    most_in_one_direction = max(np.sum(steps > 0), np.sum(steps < 0))
+    return _is_within(known, *_YEARS) and bool(most_in_one_direction >= _ONE_WAY * np.count_nonzero(steps))
+
+
+def _is_within(values: np.ndarray, low: float, high: float) -> bool:
+    return bool(low <= values.min() and values.max() <= high)
+
+
+def _is_sorted(values: np.ndarray) -> bool:
+    return not np.any(np.diff(values) < 0)
+
+
+def could_identify(table: Table, name: str, groups: np.ndarray, options: Options) -> bool:
+    """Whether a column is more like an identifier than like a measurement or a category."""
+    if inference.IDENTIFIER.fullmatch(name):
+        return True
+    values = numbers.read(table.head(_HEAD), name, options).values
+    known = values[~np.isnan(values)]
+    if len(known):
+        return bool(np.all(known == np.floor(known))) and are_together(groups)
+    repeated = int(np.sum(np.bincount(groups) > 1))
+    return are_together(groups) or repeated > inference.MAX_CATEGORIES

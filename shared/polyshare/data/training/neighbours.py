@@ -1,0 +1,114 @@
+"""Measures whether related rows give away each other's labels, with the nearest neighbour as a quick stand-in model.
+
+If the most similar row predicts a label well, but only as long as it may be of the same patient or the same hour,
+then rows that are held out at random would get too high a score.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+import numpy as np
+
+_SLICES, _SLICE_ROWS = 8, 500  # of a large table, these stretches of rows are examined
+_QUERIES = 500
+_MAX_FEATURES = 200
+_MIN_ADVANTAGE = 0.2  # as a share of the error of guessing
+_MIN_ADVANTAGE_IF_SORTED = 0.45  # in a table that is sorted by its labels, nearby rows always help a little
+_STANDARD_ERRORS = 4
+_NEARBY = 40  # rows are near each other if they are within this fraction of the table
+_MIN_NEARBY = 5
+_MIN_LOG_ROWS, _LOG_CORRELATION = 1000, 0.8
+
+
+class Labels:
+    """Labels, of which any two can be compared."""
+
+    def __init__(self, y: np.ndarray, *, classifies: bool) -> None:
+        self._classifies = classifies
+        self._values = np.unique(y, return_inverse=True)[1] if classifies else ranks(y)
+        shuffled = np.random.default_rng(0).permutation(len(y))
+        self.error_of_guessing = float(self.errors(np.arange(len(y)), shuffled).mean())
+
+    def are_sorted(self) -> bool:
+        """Whether the rows of each class follow each other, or the quantities only rise or only fall."""
+        if self._classifies:
+            return bool(np.count_nonzero(np.diff(self._values)) < len(np.unique(self._values)))
+        return _is_sorted(self._values)
+
+    def errors(self, rows: np.ndarray, others: np.ndarray) -> np.ndarray:
+        """The error if each of the `rows` gets the label of the corresponding one of the `others`."""
+        differences = np.abs(self._values[rows] - self._values[others])
+        return np.asarray(np.sign(differences) if self._classifies else differences)
+
+
+class Neighbours:
+    """`columns` has the table's column for each feature of `x`. `rows` are the positions of the examined rows."""
+
+    def __init__(self, x: np.ndarray, y: np.ndarray, columns: Sequence[str], *, classifies: bool) -> None:
+        self.rows = sample(len(y))
+        self._labels = Labels(y[self.rows], classifies=classifies)
+        self._columns = np.array(columns[:_MAX_FEATURES])
+        self._x = np.zeros((len(self.rows), len(self._columns)), np.float32)
+        for at in range(len(self._columns)):
+            self._x[:, at] = ranks(x[self.rows, at])
+        self._queries = np.arange(len(self.rows))[:: math.ceil(len(self.rows) / _QUERIES)]
+
+    def leak_in_groups(self, groups: np.ndarray, column: str) -> float:
+        """The advantage of knowing rows of the same group, or 0 if there is no clear one. `groups` are of `rows`."""
+        return self._advantage(groups[self._queries, None] == groups, self._columns != column)
+
+    def leak_in_order(self) -> float:
+        """The advantage of knowing the rows just before and after a row, or 0 if there is no clear one."""
+        reach = max(_MIN_NEARBY, len(self.rows) / _NEARBY)
+        nearby = np.abs(self._queries[:, None] - np.arange(len(self.rows))) <= reach
+        advantage = self._advantage(nearby, np.ones(len(self._columns), bool))
+        if self._labels.are_sorted() and advantage < _MIN_ADVANTAGE_IF_SORTED:
+            return 0.0
+        return advantage
+
+    def look_like_a_log(self) -> bool:
+        """Whether most features of a long table hardly change from row to row, although none of them is sorted."""
+        x = self._x[:, np.ptp(self._x, axis=0) > 0]
+        if len(x) < _MIN_LOG_ROWS or not x.size or self._labels.are_sorted():
+            return False
+        if any(_is_sorted(feature) for feature in x.T):
+            return False
+        correlations = 1 - np.mean(np.diff(x, axis=0) ** 2, axis=0) / (2 * x.var(axis=0))  # of a row with the next
+        return bool(np.median(correlations) > _LOG_CORRELATION)
+
+    def _advantage(self, related: np.ndarray, features: np.ndarray) -> float:
+        x = self._x[:, features]
+        if not x.size or not self._labels.error_of_guessing:
+            return 0.0
+        distances = np.sum(x**2, axis=1) - 2 * x[self._queries] @ x.T
+        distances += np.random.default_rng(0).random(len(x), np.float32) * 1e-4  # ties must not favour early rows
+        copies = np.unique(x, axis=0, return_inverse=True)[1]  # they show no time or group
+        distances[copies[self._queries, None] == copies] = np.inf
+        with_related = self._labels.errors(self._queries, distances.argmin(axis=1))
+        distances[related] = np.inf
+        gains = self._labels.errors(self._queries, distances.argmin(axis=1)) - with_related
+        noise = np.std(gains) / math.sqrt(len(gains))
+        advantage = float(gains.mean() / self._labels.error_of_guessing)
+        is_clear = advantage > _MIN_ADVANTAGE and gains.mean() > _STANDARD_ERRORS * noise
+        return advantage if is_clear else 0.0
+
+
+def sample(count: int) -> np.ndarray:
+    """The positions of all rows of a small table, or of some stretches of a large one."""
+    if count <= _SLICES * _SLICE_ROWS:
+        return np.arange(count)
+    starts = np.linspace(0, count - _SLICE_ROWS, _SLICES).astype(int)
+    return np.asarray((starts[:, None] + np.arange(_SLICE_ROWS)).ravel())
+
+
+def ranks(values: np.ndarray) -> np.ndarray:
+    """Each value's place among the others, from 0 to 1. Equal values have the same place."""
+    _, positions, counts = np.unique(values, return_inverse=True, return_counts=True)
+    return np.asarray(((np.cumsum(counts) - counts / 2) / len(values))[positions])
+
+
+def _is_sorted(values: np.ndarray) -> bool:
+    steps = np.diff(values)
+    return bool(np.all(steps >= 0) or np.all(steps <= 0))

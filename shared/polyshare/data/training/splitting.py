@@ -1,0 +1,144 @@
+"""Chooses the split that validates a model on rows like those it will meet: later rows, or new patients."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+import numpy as np
+
+from polyshare.data.encoding import Encoding
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable
+from polyshare.data.table import Table
+from polyshare.data.training import keys
+from polyshare.data.training.folds import Key, Split
+from polyshare.data.training.neighbours import Neighbours
+
+_STATED = "as the parameter says"
+_BLOCKS = 10
+_MIN_ROWS = 50  # fewer rows don't show that they are related
+_MIN_UNNAMED_GROUPS = 8  # fewer values are categories, which the model will meet again
+_MAX_COLUMNS, _MAX_CANDIDATES = 200, 10  # that are examined as groups
+
+
+def without_table(options: Options, rows: int) -> Split:
+    """The split that the parameter `split` states; by default a random one. Raises Unreadable."""
+    if options.time or options.group:
+        raise Unreadable("the parameters time and group name columns, so they need tables and exclude split")
+    if options.split == "order":
+        return Split(_STATED, time=Key(np.arange(rows, dtype=np.float64)))
+    if options.split == "blocks":
+        return Split(_STATED, groups=_blocks(rows))
+    return Split(_STATED if options.split else "there is no time or group", holds_out=options.split != "none")
+
+
+class Chooser:
+    """Chooses for the training `tables`, of which `names` are all columns but the target. Raises Unreadable.
+
+    `group` is the column of groups, if a parameter or its name shows it. It is known before the features are made.
+    """
+
+    def __init__(self, tables: Sequence[Table], names: Sequence[str], options: Options, report: Report) -> None:
+        self._tables, self._names, self._options, self._report = tables, names, options, report
+        self._is_stated = bool(options.time or options.group or options.split)
+        self.group = tables[0].need(options.group) if options.group else None
+        if not self._is_stated:
+            self.group = keys.find_groups(tables, names, options)
+
+    def choose(self, encoding: Encoding, x: np.ndarray, y: np.ndarray, *, classifies: bool) -> Split:
+        """`x` has the first features of `encoding`."""
+        if self._options.split:
+            return without_table(self._options, len(y))
+        orders = {one["column"]: one["order"] for one in encoding if "order" in one}
+        if self._is_stated:
+            return Split(_STATED, self._stated_time(orders), self._groups())
+        others = [name for name in self._names if name != self.group]
+        time = keys.find_time(self._tables, others, self._options, orders)
+        if time and self.group:
+            return self._both(time)
+        if self.group:
+            return Split(
+                "that column identifies who or what was recorded (--param split=random)", groups=self._groups()
+            )
+        if time:
+            return Split("that column tells the time (--param split=random)", time=time)
+        columns = [one["column"] for one in encoding[: x.shape[1]]]
+        if len(y) >= _MIN_ROWS and (found := self._by_resemblance(Neighbours(x, y, columns, classifies=classifies))):
+            return found
+        return Split("no column tells a time or a group (--param time=COLUMN, group=COLUMN)")
+
+    def check_held_out(self, split: str, tables: Sequence[Table]) -> None:
+        """Warn if the user's own validation or test rows share their groups with the training rows."""
+        if self.group is None:
+            return
+        with suppress(Unreadable):  # they need not have the column
+            groups = keys.groups_of(keys.column([*self._tables, *tables], self.group), self._options)
+            trained, held_out = np.split(groups, [sum(map(len, self._tables))])
+            if shared := int(np.isin(held_out, trained).sum()):
+                self._report.warn(
+                    f"{shared:,} of {len(held_out):,} {split} rows share their {self.group!r} with training rows, so "
+                    f"the score may be too high for a new one. Without {split} files, whole groups are held out"
+                )
+
+    def _groups(self) -> Key | None:
+        if self.group is None:
+            return None
+        groups = keys.groups_of(keys.column(self._tables, self.group), self._options)
+        if not groups.any():
+            raise Unreadable(f"all rows have the same {self.group!r}: the parameter group needs two or more groups")
+        return Key(groups, self.group)
+
+    def _stated_time(self, orders: dict[str, str]) -> Key | None:
+        if not self._options.time:
+            return None
+        name = self._tables[0].need(self._options.time)
+        try:
+            values = keys.times_of(self._tables, name, self._options, orders.get(name))
+        except Unreadable as error:
+            raise Unreadable(f"the parameter time needs a column of dates or numbers: {error}") from error
+        if len(np.unique(values[~np.isnan(values)])) < 2:
+            raise Unreadable(f"the parameter time needs a column with two or more different times, unlike {name!r}")
+        return Key(values, name)
+
+    def _both(self, time: Key) -> Split:
+        self._report.warn(
+            f"the rows have a time and groups, so the score is the safest: for later rows of a new {self.group!r}. "
+            f"Use --param time={time.column} if the model will meet only the same ones, or group={self.group} if the "
+            "time doesn't matter"
+        )
+        return Split("these columns tell the time and the group", time, self._groups())
+
+    def _by_resemblance(self, neighbours: Neighbours) -> Split | None:
+        """A split that keeps together the rows that give away each other's labels, if there are such rows."""
+        leaks = {name: neighbours.leak_in_groups(groups, name) for name, groups in self._candidates(neighbours.rows)}
+        if any(leaks.values()):
+            name = max(leaks, key=lambda one: leaks[one])
+            self._report.warn(
+                f"rows with the same {name!r} resemble each other, so a random split would score too high. Confirm "
+                f"with --param group={name}, or use split=random if the model will meet only the same ones"
+            )
+            groups = keys.groups_of(keys.column(self._tables, name), self._options)
+            return Split("its rows resemble each other", groups=Key(groups, name))
+        if neighbours.leak_in_order() or neighbours.look_like_a_log():
+            self._report.warn(
+                "rows that follow each other resemble each other, so a random split would score too high, and this one "
+                "still may. Use --param time=COLUMN or split=order for rows in time, group=COLUMN, or split=random"
+            )
+            return Split("neighbouring rows resemble each other", groups=_blocks(sum(map(len, self._tables))))
+        return None
+
+    def _candidates(self, rows: np.ndarray) -> list[tuple[str, np.ndarray]]:
+        """The columns that could be groups, with their values in these rows."""
+        found = []
+        for name in self._names[:_MAX_COLUMNS]:
+            groups = keys.groups_of(keys.column(self._tables, name).take(rows), self._options)
+            if keys.repeats(groups, _MIN_UNNAMED_GROUPS) and keys.could_identify(
+                self._tables[0], name, groups, self._options
+            ):
+                found.append((name, groups))
+        return found[:_MAX_CANDIDATES]
+
+
+def _blocks(rows: int) -> Key:
+    return Key(np.arange(rows) * _BLOCKS // rows)

@@ -1,0 +1,71 @@
+"""The score that a built-in trainer records is that of rows which the model will meet."""
+
+import pytest
+
+from polyshare.jobs.steps import perform
+from polyshare.sandbox import environment
+from tests.support.measurements import csv, drift, meter, notes, ordinary, patients
+
+FOREST = {"estimator": "random_forest", "n_estimators": 10}
+TRAINERS = [
+    ("uv:sklearn", FOREST),
+    *(
+        pytest.param(image, parameters, marks=pytest.mark.exhaustive)
+        for image, parameters in [
+            ("uv:boosting", {"estimator": "xgboost"}),
+            ("uv:boosting", {"estimator": "lightgbm"}),
+            ("uv:boosting", {"estimator": "catboost"}),
+            ("uv:torch", {}),
+            ("uv:jax", {}),
+            ("uv:tensorflow", {"max_iter": 30}),
+        ]
+    ),
+]
+
+
+@pytest.fixture
+def train(platform, client, place):
+    """Returns the model's metadata, or the reason of a failure."""
+
+    def run(frame, image="uv:sklearn", **parameters):
+        inputs = {"train": {"a.csv": csv(frame).encode()}}
+        job = platform.add("train", inputs, environment=environment.resolve(image), parameters=parameters, wall=300)
+        perform(job, client, place)
+        completion = platform.completions[job.id]
+        return completion["metadata"] if completion["outcome"] == "trained" else completion["reason"]
+
+    return run
+
+
+@pytest.mark.parametrize(("image", "parameters"), TRAINERS, ids=str)
+@pytest.mark.parametrize("frame", [drift(), patients()], ids=["log", "patients"])
+def test_target_that_cannot_be_predicted_gets_a_low_score_and_a_warning(frame, image, parameters, train):
+    found = train(frame, image, **parameters)
+    assert found["metric_validation_r2"] < 0.2
+    assert "warning: " in found["data_report"]
+
+
+@pytest.mark.parametrize(("image", "parameters"), [("uv:sklearn", {}), *TRAINERS[1:]], ids=str)
+def test_daily_cycle_is_learnt(image, parameters, train):
+    found = train(meter(), image, **parameters)
+    assert found["metric_validation_r2"] > 0.85
+    assert found["metric_validation_r2_baseline"] == pytest.approx(0, abs=0.01)
+    assert (found["metric_train_rows"], found["metric_validation_rows"]) == (720, 144)
+    assert "validation: the latest 144 rows by 'at'" in found["data_report"]
+    assert "warning" not in found["data_report"]
+
+
+@pytest.mark.parametrize(("image", "parameters"), [("uv:sklearn", {}), *TRAINERS[1:]], ids=str)
+def test_free_text_is_learnt(image, parameters, train):
+    found = train(notes(400), image, **parameters)
+    assert (found["metric_validation_accuracy"], found["metric_validation_accuracy_baseline"]) == (1, 0.875)
+    assert "score: accuracy 1.000 (baseline 0.875)" in found["data_report"]
+
+
+def test_model_without_its_signal_is_no_better_than_its_baseline(train):
+    found = train(notes().assign(size=ordinary(200).a), target="urgent", drop="note")
+    assert "no better than always answering the most frequent class" in found["data_report"]
+
+
+def test_classifier_for_a_quantity_is_an_error(train):
+    assert "svc is a classifier, but the target is a quantity" in train(ordinary(), estimator="svc")

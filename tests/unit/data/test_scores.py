@@ -1,0 +1,37 @@
+"""Each metric has its baseline, and a model that doesn't beat it is recognised."""
+
+import numpy as np
+import pytest
+
+from polyshare.data.scores import Answers, baseline
+
+SPAM = np.array(["ham"] * 870 + ["spam"] * 130)
+
+
+def answers(true, predicted):
+    classifies = true.dtype.kind == "U"
+    return Answers(true, predicted, baseline(true, len(true), classifies=classifies), classifies)
+
+
+def test_filter_that_always_says_ham_is_no_better_than_its_baseline():
+    found = answers(SPAM, np.repeat("ham", 1000))
+    assert found.metrics() == pytest.approx(
+        {"accuracy": 0.87, "balanced_accuracy": 0.5, "f1": 0.87 / 1.87}
+        | {"accuracy_baseline": 0.87, "balanced_accuracy_baseline": 0.5, "f1_baseline": 0.87 / 1.87}
+    )
+    assert not found.beats_baseline()
+
+
+def test_model_that_finds_the_rare_class_is_better_despite_a_lower_accuracy():
+    found = answers(SPAM, np.array(["ham"] * 700 + ["spam"] * 300))
+    assert found.metrics()["accuracy"] < found.metrics()["accuracy_baseline"]
+    assert found.beats_baseline()
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_luck_does_not_beat_the_baseline(seed):
+    chance = np.random.default_rng(seed)
+    true, noise = chance.normal(size=(2, 200))
+    assert not answers(SPAM, chance.choice(["ham", "spam"], 1000)).beats_baseline()
+    assert not answers(true, 0.1 * noise).beats_baseline()
+    assert answers(true, true + 0.5 * noise).beats_baseline()
