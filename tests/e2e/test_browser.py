@@ -15,6 +15,7 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 
 from tests.support.machine import Machine
+from tests.support.measurements import csv, meter, notes
 from tests.support.parcels import from_german_excel, parcels, text
 from tests.support.paths import ROOT
 
@@ -215,7 +216,8 @@ def test_model_is_trained_watched_tried_and_compared(machine: Machine, page: Pag
     check_accessible(page)
     counts = list(map(int, page.locator(".confusion tbody td").all_inner_texts()))
     assert (len(counts), sum(counts)) == (100, 450)
-    expect(page.locator(".metrics dd").first).to_have_text(f"{sum(counts[::11]) / 450:.4g}")
+    expect(page.locator(".metrics dd").first).to_contain_text(f"{sum(counts[::11]) / 450:.4g} baseline 0.")
+    expect(page.get_by_text("Test: the 450 rows of the test files.")).to_be_visible()
     page.get_by_role("link", name="Try it in this browser").click()
     page.get_by_role("button", name="An example of the data").click()
     expect(page.get_by_role("status")).to_contain_text("answered in")
@@ -265,4 +267,29 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     page.get_by_label("weight").press_sequentially("0,5\n")
     (machine.home / "row.csv").write_text(text([[*rows[0][:2], "0,5", "", ""]]))
     probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
+    expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
+
+
+def test_times_and_free_text_are_tried_as_run_reads_them(machine: Machine, page: Page) -> None:
+    frame = notes(240)
+    frame.insert(0, "at", meter(10)["at"])
+    frame.loc[frame["at"].dt.hour == 5, "urgent"] = "yes"
+    frame.loc[:9, "note"] = "ΟΔΟΣ İzmir 水泵 naïve"
+    (machine.home / "notes.csv").write_text(csv(frame))
+    machine.polyshare("dataset", "add", "notes.csv", "--name", "notes")
+    machine.polyshare(
+        "model", "add", "--dataset", "local/notes", "--image", "uv:sklearn", "--name", "urgent", "--follow"
+    )
+    machine.polyshare("translate", "local/urgent", "--wait")
+    open_asset(page, "local/urgent")
+    expect(page.get_by_text("Validation: the latest 48 rows by 'at'.")).to_be_visible()
+    page.get_by_role("link", name="Try it in this browser").click()
+    expect(page.get_by_label("at", exact=True)).to_have_value("2024-03-01T00:00")
+    at, note = "2024-03-12T05:45", "Pump, pump: SMOKE in İZMIR οδος 泵 nai\u0308ve"
+    page.get_by_label("at", exact=True).fill(at)
+    page.get_by_label("note").fill(note)
+    page.get_by_role("button", name="Run").click()
+    (machine.home / "row.csv").write_text(text([[at, note]], ["at", "note"]))
+    probability = machine.json("run", "local/urgent", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
+    assert 0.01 < float(probability) < 0.99
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +22,7 @@ from polyshare.verify.signature import FIELD, signing_key, statement, training_r
 
 DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads
+_SCORED_ON = "scored on"
 _LIMITS = {"wall_seconds": "seconds", "memory_bytes": "memory", "disk_bytes": "disk", "cpus": "cpus", "gpus": "gpus"}
 LOCK = "lock"  # in that folder
 
@@ -161,7 +162,31 @@ def facts(document: AssetDocument) -> dict[str, Any]:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
     hidden = (FIELD, DATA_REPORT) if document.result else (FIELD,)
+    if rows := scored_on(document):
+        found[_SCORED_ON] = rows
     return found | {name.replace("_", " "): value for name, value in sorted(sealed.items()) if name not in hidden}
+
+
+def side_by_side(columns: Sequence[Mapping[str, Any]]) -> list[tuple[str, list[Any]]]:
+    """The `facts` in which assets differ, with the value of each asset. Scores keep their baseline and their rows."""
+    names = dict.fromkeys(name for column in columns for name in column)
+    rows = {name: [column.get(name, "–") for column in columns] for name in names}
+    shown = {name for name, values in rows.items() if len(set(map(repr, values))) > 1}
+    if scores := [name for name in shown if name.startswith("metric ")]:
+        shown |= {_SCORED_ON, *(f"{name} baseline" for name in scores)}
+    return [(name, values) for name, values in rows.items() if name in shown]
+
+
+def scored_on(document: AssetDocument) -> str:
+    """The rows on which a built-in trainer measured a model; empty if it doesn't say."""
+    found = []
+    for line in data_report(document):
+        topic, _, text = line.partition(": ")
+        if topic == "validation" and not text.startswith("none"):
+            found.append(f"validation: {text.rpartition('; ')[0] or text}")
+        if topic == "rows" and text.endswith(" test"):
+            found.append(f"test: the {text.split()[-2]} rows of the test files")
+    return "; ".join(found)
 
 
 def training_of(document: AssetDocument) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from polyshare.domain.manifest import LIST, content_root
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
 from polyshare.verify import verify
-from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only
+from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only, side_by_side
 from polyshare.verify.local_files import identify
 from tests.support.proven_world import FILES, World
 
@@ -245,3 +245,9 @@ def test_list_beside_the_files_of_a_packed_dataset_is_checked(world: World, tmp_
     assert found(alone, None, tmp_path / "p") == ("refuted", wrong, other)
     (there / LIST).unlink()
     assert found(there)[0] == "refuted"
+
+
+def test_compared_scores_keep_their_equal_baseline_and_rows() -> None:
+    same = {"scored on": "test: 9 rows", "metric f1 baseline": 0.4, "metric mae": 1, "metric mae baseline": 2}
+    rows = side_by_side([same | {"metric f1": 0.5}, same | {"metric f1": 0.9}])
+    assert dict(rows) == {"scored on": ["test: 9 rows"] * 2, "metric f1 baseline": [0.4, 0.4], "metric f1": [0.5, 0.9]}

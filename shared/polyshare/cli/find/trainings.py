@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, cut, echo, label, table, with_json
-from polyshare.verify.document import facts
+from polyshare.verify.document import facts, side_by_side
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -64,12 +64,7 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
     names = [label(one.organisation, one.name, one.version, one.id) for one in documents]
 
     def print_text() -> None:
-        rows = []
-        for fact in dict.fromkeys(name for column in columns for name in column):
-            values = [column.get(fact, "–") for column in columns]
-            if len(set(map(str, values))) > 1:
-                rows.append([fact, *values])
-        table(["", *names], rows)
+        table(["", *names], [[fact, *values] for fact, values in side_by_side(columns)])
 
     out.answer(dict(zip(names, columns, strict=True)), print_text)
 

@@ -34,13 +34,13 @@ def rounded(value: object) -> str:
 
 
 def headlines(names: Iterable[str]) -> list[str]:
-    """Names of metrics: the usual scores first, those of the training rows last, and no counts of rows."""
+    """Names of metrics: the usual scores first, those of the training rows last, and no baselines or counts of rows."""
 
     def rank(name: str) -> tuple[bool, int, str]:
         bare = name.removeprefix("validation_").removeprefix("test_")
         return name.startswith("train_"), _HEADLINES.index(bare) if bare in _HEADLINES else len(_HEADLINES), name
 
-    return sorted((name for name in names if not name.endswith("_rows")), key=rank)
+    return sorted((name for name in names if not name.endswith(("_rows", "_baseline"))), key=rank)
 
 
 def reference(asset: Any) -> str:

@@ -19,7 +19,7 @@ from polyshare.operations.reading.lineage import children, lacks_ancestors
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
-from polyshare.verify.document import content_of, data_report, facts, files_of
+from polyshare.verify.document import content_of, data_report, facts, files_of, scored_on
 from polyshare.web import pages
 from polyshare.web.pages import Page, charts, formats, trial, views
 from polyshare.web.query import Query
@@ -114,6 +114,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "signer": views.signer(document),
         "facts": views.described(document),
         "data_report": data_report(document),
+        "scored_on": scored_on(document),
         "files": files_of(document)[:_FILES],
         "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
         "generations": views.generations(document.lineage, document.address),

@@ -18,7 +18,7 @@ from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
 from polyshare.operations.registration.reserve import looks_like_an_id
-from polyshare.verify.document import training_of
+from polyshare.verify.document import side_by_side, training_of
 from polyshare.web import pages
 from polyshare.web.pages import Page, Redirect, formats, views
 from polyshare.web.pages.differences import difference
@@ -85,11 +85,7 @@ def compare(call: Call) -> Answer:
         raise Invalid(f"{len(references)} assets are too many to compare: choose up to {_MOST_COMPARED}")
     documents = [document_of(call.ports, call.caller, ref) for ref in references]
     columns = [views.described(document) | _job(document) for document in documents]
-    rows = [
-        (name, values)
-        for name in dict.fromkeys(name for column in columns for name in column)
-        if len(set(map(repr, values := [column.get(name, "–") for column in columns]))) > 1
-    ]
+    rows = side_by_side(columns)
     part = "source" if any(one.kind == "model" for one in documents) else "main"
     differences = [difference(call.ports, call.caller, documents[0].id, one.id, part) for one in documents[1:]]
     shown = {"documents": documents, "rows": rows, "part": part, "differences": differences}

@@ -47,47 +47,92 @@ const number = (name, typed, unit = "") => {
 };
 const notices = new Set();  // of one run
 
-// The field of a column: a list of categories, a date or a number.
-const field = (column, features) => {
-  const [{ at, equals, part, unit }] = features;
-  const label = (input) => make("label", {}, unit ? `${column} (${unit})` : column, input);
-  if (equals !== undefined) {
-    const list = make("select", { ariaLabel: column }, new Option("(another)"), ...features.map((one) => new Option(one.equals)));
-    const fill = (row) => { list.selectedIndex = features.findIndex((one) => row[one.at]) + 1; };
-    return { element: label(list), fill, value: (one) => Number(one === features[list.selectedIndex - 1]) };
-  }
-  const input = make("input", { ariaLabel: column, type: part ? "date" : "text" });
-  if (features[0].missing !== undefined) input.placeholder = `median: ${Number(features[0].missing.toPrecision(6))}`;
-  const value = (one) => {
+// Each kind of field has an input, fills it from an example row, and gives the values of its column's features.
+const categoryField = (column, features) => {
+  const input = make("select", {}, new Option("(another)"), ...features.map((one) => new Option(one.equals)));
+  const fill = (row) => { input.selectedIndex = features.findIndex((one) => row[one.at]) + 1; };
+  return { input, fill, values: () => features.map((_, index) => Number(index + 1 === input.selectedIndex)) };
+};
+
+// The rules of polyshare.data.cells.prose.
+const wordsOf = (text) => text.normalize("NFKC").replaceAll("İ", "i").toLowerCase().replaceAll("ς", "σ")
+  .replace(/[\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}]/gu, " $& ").split(/[^\p{L}\p{M}\p{N}]+/u);
+
+const textField = (column, features) => {
+  const input = make("textarea", { rows: 3, cols: 60 });
+  const fill = (row) => { input.value = features.filter((one) => row[one.at]).map((one) => one.word).join(" "); };
+  const values = () => {
+    const found = Map.groupBy(wordsOf(input.value), (word) => word);
+    const weights = features.map(({ word, idf }) => (found.has(word) ? (1 + Math.log(found.get(word).length)) * idf : 0));
+    const length = Math.hypot(...weights);
+    if (!length) notices.add(`${column} has no word that the model knows`);
+    return weights.map((weight) => weight / (length || 1));
+  };
+  return { input, fill, values };
+};
+
+// The rules of polyshare.data.cells.times. `part` is the key of older models.
+const DAY = 864e5, PERIODS = { hour: 24, weekday: 7, month: 12 };
+const timeFeature = (moment, { time, wave, cycles, part }) => {
+  const found = { days: moment / DAY, hour: ((moment % DAY) + DAY) % DAY / 36e5, weekday: (moment.getUTCDay() + 6) % 7, month: moment.getUTCMonth() };
+  if (part) return found[part] + Number(part === "month");
+  if (!wave) return found[time];
+  return Number(Math[wave](2 * Math.PI * cycles * found[time] / PERIODS[time]).toFixed(9));
+};
+
+const timeField = (column, features) => {
+  const [{ at, time, missing }] = features;
+  const input = make("input", { type: "date" });
+  if (features.some((one) => one.time === "hour")) Object.assign(input, { type: time === "hour" ? "time" : "datetime-local", step: "any" });
+  const fill = (row) => { input.valueAsNumber = Math.round((row[at] ?? NaN) * (time === "hour" ? 3600 : 86400)) * 1000; };
+  const values = () => {
     if (input.validity.badInput) throw new Error(`${column} is not a date.`);
-    if (!input.value.trim()) {
-      if (one.missing === undefined && (refusesNaN || part)) throw new Error(`${column} needs a value.`);
-      notices.add(`${column} is empty: the model got ${one.missing === undefined ? "a missing value" : "the training median"}`);
-      return one.missing ?? NaN;
-    }
-    if (!part) return number(column, input.value, unit);
-    const day = input.valueAsDate;
-    return { days: day / 864e5, month: day.getUTCMonth() + 1, weekday: (day.getUTCDay() + 6) % 7 }[one.part];
+    if (input.value) return features.map((one) => timeFeature(new Date(input.valueAsNumber), one));
+    if (missing === undefined) throw new Error(`${column} needs a value.`);
+    notices.add(`${column} is empty: the model got the training median`);
+    return features.map((one) => one.missing ?? 0);
   };
-  const fill = ({ [at]: cell }) => {
-    if (part) input.valueAsNumber = (cell ?? NaN) * 864e5;
-    else input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? "";
+  return { input, fill, values };
+};
+
+const numberField = (column, [{ at, unit, missing }]) => {
+  const input = make("input", { type: "text" });
+  if (missing !== undefined) input.placeholder = `median: ${Number(missing.toPrecision(6))}`;
+  const fill = ({ [at]: cell }) => { input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? ""; };
+  const values = () => {
+    if (input.value.trim()) return [number(column, input.value, unit)];
+    if (missing === undefined && refusesNaN) throw new Error(`${column} needs a value.`);
+    notices.add(`${column} is empty: the model got ${missing === undefined ? "a missing value" : "the training median"}`);
+    return [missing ?? NaN];
   };
-  return { element: label(input), fill, value };
+  return { input, fill, values };
+};
+
+const FIELDS = { equals: categoryField, word: textField, time: timeField, part: timeField };
+const fieldFor = (feature) => FIELDS[Object.keys(FIELDS).find((key) => key in feature)] ?? numberField;
+
+const field = (column, features) => {
+  const found = fieldFor(features[0])(column, features), { unit } = features[0];
+  found.input.ariaLabel = column;
+  return { ...found, features, element: make("label", {}, unit ? `${column} (${unit})` : column, found.input) };
 };
 
 // Each of these returns an element, and a function for the values.
 const fromRow = () => {
   let next = 0;
   const features = encoding.map((one, at) => ({ ...one, at }));
-  const fields = new Map([...Map.groupBy(features, (one) => one.column)].map(([column, own]) => [column, field(column, own)]));
-  const element = make("div", {}, make("div", { className: "cells" }, ...[...fields.values()].map((one) => one.element)));
+  const fields = [...Map.groupBy(features, (one) => one.column)].map(([column, own]) => field(column, own));
+  const element = make("div", {}, make("div", { className: "cells" }, ...fields.map((one) => one.element)));
   if (rows.length) {
     const fill = () => { const row = rows[next++ % rows.length]; fields.forEach((one) => one.fill(row)); };
     fill();
     element.append(make("button", { type: "button", textContent: "Another row", onclick: () => { fill(); run(); } }));
   }
-  return [element, () => features.map((one) => fields.get(one.column).value(one))];
+  return [element, () => {
+    const row = [];
+    for (const one of fields) one.values().forEach((value, index) => { row[one.features[index].at] = value; });
+    return row;
+  }];
 };
 
 const fromDrawing = (height, width, highest) => {
@@ -159,7 +204,7 @@ const choose = ({ name, type, shape = [] }, alone) => {
   const features = encoding.length, side = Math.sqrt(features);
   if (alone && features && shape.length === 2 && (free(shape[1]) || shape[1] === features)) {
     const highest = rows.flat().reduce((one, other) => Math.max(one, other), 0);
-    const isDrawing = encoding.every((one) => one.equals === undefined && !one.part) && side >= 8 && Number.isInteger(side) && highest > 0;
+    const isDrawing = encoding.every((one) => fieldFor(one) === numberField) && side >= 8 && Number.isInteger(side) && highest > 0;
     return [...(isDrawing ? pixels(fromDrawing(side, side, highest)) : fromRow()), [1, features]];
   }
   if (known.length === 4 && [1, 3].some((channels) => [known[1], known[3]].includes(channels))) {
