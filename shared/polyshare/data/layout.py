@@ -15,11 +15,16 @@ ARRAYS = (".npz", ".npy")
 # The later a group, the more often its files are not data.
 TABLES = (
     (".csv",),
-    (".tsv", ".tab", ".psv", ".parquet", ".pq", ".jsonl", ".ndjson", ".xlsx", ".xlsm", ".data", ".train", ".test"),
+    (
+        ".tsv", ".tab", ".psv", ".parquet", ".pq", ".jsonl", ".ndjson", ".xlsx", ".xlsm", ".arff", ".data", ".train",
+        ".test",
+    ),
     (".json", ".txt", ".dat"),
-)
+)  # fmt: skip
 DOUBTFUL_RANK = len(TABLES) - 1  # the last group
-FORMATS = "CSV and other delimited text, Parquet, JSON, JSON Lines and xlsx, also in gzip or zip; .npz with X and y"
+FORMATS = (
+    "CSV and other delimited text, Parquet, JSON, JSON Lines, ARFF and xlsx, also in gzip or zip; .npz with X and y"
+)
 _SPLITS = {
     word: split
     for split, words in (

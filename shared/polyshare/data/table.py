@@ -34,6 +34,7 @@ class Table:
     has_header: bool = True
     unnamed: frozenset[str] = frozenset()  # columns that the header has no name for
     margin: int = 0  # empty columns that followed these in a file without a header
+    nominal: frozenset[str] = frozenset()  # columns that the file declares as categories, even if they have numbers
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
 
     def __len__(self) -> int:

@@ -11,9 +11,9 @@ from urllib.parse import unquote
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data.files import charsets, delimited, records
+from polyshare.data.files import arff, charsets, delimited, records
 from polyshare.data.files.header import Expected
-from polyshare.data.files.sources import Source, check_unpacked, naming
+from polyshare.data.files.sources import BEGINNING, Source, check_unpacked, naming
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Table
@@ -53,7 +53,9 @@ def read(
             table = sheets.read(file, data, options, report, expected, most)
         else:
             text = charsets.utf8(file, data, options.charset, report, partial=partial)
-            if source.suffix in (".json", ".jsonl", ".ndjson") or re.match(rb'\s*\[?\s*\{\s*"', bytes(text[:100])):
+            if source.suffix == ".arff" or arff.START.match(bytes(text[:BEGINNING])):
+                table = arff.read(file, text, report, most)
+            elif source.suffix in (".json", ".jsonl", ".ndjson") or re.match(rb'\s*\[?\s*\{\s*"', bytes(text[:100])):
                 table = records.of_json(file, text, report, most)
             else:
                 table = delimited.read(file, text, options, report, expected, most)

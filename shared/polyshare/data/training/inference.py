@@ -87,6 +87,8 @@ def is_numeric(
         return False
     if name in map(tables[0].find, options.numbers):
         return True
+    if name in tables[0].nominal:
+        return False
     values = joined([one.values for one in columns])
     with_texts = [(table, one) for table, one in zip(tables, columns, strict=True) if len(one.others)]
     if not with_texts:  # "none" and "unknown" alone are categories
