@@ -29,6 +29,7 @@ _MAX_HEAD_LINES = 5000  # with empty lines and comments
 _NAME_LINES = 20  # the lines in which an expected name is searched
 _SCORED_ROWS, _SCORED_COLUMNS = 20, 50  # the cells that are examined for other separators
 _OTHER_SEPARATOR = re.compile(r"[\t;|,]|\d +-?\d+\.")  # or a space between numbers
+_QUOTED_NAMES = re.compile(r'"[^"]*"( "[^"]*")+\s*')  # the header of R's write.table
 # Spaces also separate the words of a text, so they need more evidence than other separators.
 _SPACE_MIN_NUMBERS = 0.25  # share of the cells
 _SPACE_MIN_REGULAR = 0.8  # share of the rows
@@ -45,7 +46,8 @@ def read(file: str, text: Any, options: Options, report: Report, expected: heade
     stated = _excel_separator(head)
     separator = options.separator or stated or _guess_separator(file, head, expected)
     rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated))
-    top, rows = header.find(file, rows, options, report, expected)
+    quoted = all(line.startswith(('"', "#")) for line in head)
+    top, rows = header.find(file, rows, options, report, expected, quoted=quoted)
     is_spaced = separator == " " or any(f'{separator} "' in line for line in head)
     body = None
     if not is_spaced and most is None:
@@ -133,6 +135,8 @@ def _guess_separator(file: str, head: list[str], expected: header.Expected) -> s
     """The separator that gives most rows the same width, and leaves the fewest other separators in their cells."""
     if _is_one_column(file, head, expected):
         return _NONE
+    if head and _QUOTED_NAMES.fullmatch(head[0]):
+        return " "
     scores = {separator: _score(file, head, separator) for separator in (*_SEPARATORS, " ")}
     best = max(scores, key=scores.__getitem__)
     return best if scores[best] else ","

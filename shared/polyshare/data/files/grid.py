@@ -116,10 +116,13 @@ def _extends_footnotes(notes: list[Row], cells: list[str], width: int) -> bool:
 
 def _ragged(file: str, row: Row, width: int) -> Unreadable:
     line, cells = row
-    return Unreadable(
+    problem = (
         f"{file}, line {line} has {counted(len(cells), 'cell')}, but the table has {counted(width, 'column')}: "
         "correct the line, or use --param separator=… or skip=N if the table was not recognised"
     )
+    if len(cells) == width + 1:
+        problem += ". If all rows start with row names, add a name for them to the header"
+    return Unreadable(problem)
 
 
 def _is_empty(cells: Cells) -> bool:

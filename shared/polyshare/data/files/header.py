@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Literal
 
 from polyshare.data.cells import dates, numbers, words
-from polyshare.data.files import numeric_header
+from polyshare.data.files import numeric_header, row_names
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, counted
 from polyshare.data.table import Row, check_size, key
@@ -28,7 +28,6 @@ _HEADER_DISTANCE = 20  # the rows below the titles in which the header can be
 _MIN_DATA_CELLS = 3  # a row without names is data if it fills this many cells, or all columns
 _TITLE_CELLS = 2  # a title can be a label and its value, such as "Date, 2024-01-31",
 _TITLE_COLUMNS = 3  # which lie within this many columns
-_MIN_R_ROWS = 5  # the row numbers that show a table written by R
 _MIN_BARE_HEADER = 4  # the columns 0, 1, 2, … that are a header although none is expected
 _EMAIL_OR_ID = re.compile(r"\w@\w+\.|\d-\d+-\d")  # such a cell is data, and never a name
 _ADVICE = "--param header=true or false; skip=N skips the first lines"
@@ -55,9 +54,9 @@ class Top:
 
 
 def find(
-    file: str, rows: Iterator[Row], options: Options, report: Report, expected: Expected
+    file: str, rows: Iterator[Row], options: Options, report: Report, expected: Expected, *, quoted: bool = False
 ) -> tuple[Top, Iterator[Row]]:
-    """The start of the table and its rows of data."""
+    """The start of the table and its rows of data. `quoted` says whether each row starts with a quotation mark."""
     head = _head(file, rows)
     seen = [(line, [cell.strip() for cell in cells]) for line, cells in head if any(map(str.strip, cells))]
     if not seen:
@@ -70,6 +69,9 @@ def find(
     if is_header:
         names = sample.names(at)
         at += 1
+        if sample.has_row_names(names, at, quoted=quoted):
+            report.notice(f"{file}: the header has one name too few, so each row's first cell is read as its row name")
+            names = ["", *names]
         if sample.has_units(at):
             report.notice(
                 f"{file}: skipped line {seen[at][0]}, which has units or other texts above columns of numbers"
@@ -171,9 +173,14 @@ class _Sample:
             row[0] = row[0].lstrip("#/ ")
         while len(row) > self.width and not row[-1]:
             row.pop()
-        if self._omits_row_numbers(row, self.rows[at + 1 :]):
-            return ["", *row]
         return row
+
+    def has_row_names(self, names: list[str], at: int, *, quoted: bool) -> bool:
+        """Whether the rows from `at` on start with a cell for which the header has no name, as R writes them."""
+        rows = [row for row in self.rows[at:] if len(row) == self.width and not is_comment(row)]
+        if not names or len(names) != self.width - 1:
+            return False
+        return row_names.are_present(names, rows, quoted=quoted)
 
     def has_units(self, at: int) -> bool:
         """Whether a row holds units: it has no values in the typed columns, and its texts occur in no other row."""
@@ -294,15 +301,6 @@ class _Sample:
         others = [other for other in self.full if other is not row]
         has_names = self._texts(at) > 0 or self._has_only_new_categories(row)
         return numeric_header.is_header(row, others, self.examined, has_names=has_names)
-
-    def _omits_row_numbers(self, names: list[str], below: list[list[str]]) -> bool:
-        """Whether the rows start with the numbers 1, 2, 3, … and the header has no name for them, as R writes it."""
-        if len(names) != self.width - 1 or len(below) < _MIN_R_ROWS:
-            return False
-        if not any(row[-1] for row in below):  # the further cell comes from a separator at the end of each line
-            return False
-        are_numbered = all(row[0] == str(number) for number, row in enumerate(below, 1))
-        return are_numbered and not names[0].lower().endswith("id")
 
     def _texts(self, at: int) -> int:
         """The number of texts that a row has in typed columns."""
