@@ -30,3 +30,12 @@ def test_refused_packs_are_sent_unpacked_whatever_the_wording(
     with pytest.raises(Invalid, match="unknown image"):
         client.add_model(dataset="acme/digits", image="uv:none", source=source)
     assert requests == unpacked
+
+
+def test_notebook_is_refused_before_any_request(registry: Any, client: Client, tmp_path: Path) -> None:
+    (tmp_path / "fit.ipynb").write_text("{}")
+    requests: list[object] = []
+    registry.act = lambda *request: requests.append(request)
+    with pytest.raises(Invalid, match=r"jupytext --to py fit\.ipynb"):
+        client.add_model(dataset="acme/digits", image="uv:sklearn", source=tmp_path / "fit.ipynb")
+    assert not requests

@@ -21,6 +21,7 @@ from polyshare.disk.folder import Source
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.manifest import commitment
+from polyshare.domain.program import check_program
 from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
@@ -64,8 +65,8 @@ def add_model(
         earlier_root = earlier.request.request["source"] if earlier.request else None
         details = _details_like(connection, earlier, details)
     request = _request(connection, training, details, defaults)
-    if sources and all(file.path != request.program for file in sources):
-        raise Invalid(f"the source has no file {request.program!r}: set program to the file to run")
+    if sources:
+        check_program(request.program, {file.path for file in sources})
     if requirements is not None:
         training_packages.add_packages(
             connection, request, requirements, progress, required=bool(code.requirements), signed=bool(details.sign)

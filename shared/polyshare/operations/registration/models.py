@@ -16,6 +16,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind
 from polyshare.domain.metadata import check_fields
+from polyshare.domain.program import check_program
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.contract import REVISION
@@ -46,8 +47,8 @@ def register_model(
     """Register a model to train. Raises NotFound for an input, Conflict if one is revoked or not finished."""
     parameters = _parameters(body.parameters)
     source = manifest_of(body.source)
-    if source.entries and not source.is_packed and body.program not in {entry.path for entry in source.entries}:
-        raise Invalid(f"the source has no file {body.program!r}: set program to the file to run")
+    if source.entries:
+        check_program(body.program, None if source.is_packed else {entry.path for entry in source.entries})
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])

@@ -64,6 +64,21 @@ def test_wrong_inputs_are_refused(world: World, dataset: str | None, inputs: dic
         world.model(dataset and ref, inputs=dict.fromkeys(inputs, ref))
 
 
+@pytest.mark.parametrize(
+    ("program", "reason"),
+    [
+        ("my fit.ipynb", "is a notebook.*jupytext --to py 'my fit.ipynb'`, and set program to my fit.py"),
+        ("train.py", "train.ipynb is a notebook"),
+        ("pkg", "set program to the file to run, such as src/pkg/__main__.py"),
+    ],
+)
+def test_program_that_cannot_run_is_refused_with_advice(world: World, program: str, reason: str) -> None:
+    source = dict.fromkeys(["my fit.ipynb", "train.ipynb", "src/pkg/__main__.py"], b"{}")
+    with pytest.raises(Invalid, match=reason):
+        world.model(world.dataset().id, source=source, program=program)
+    assert not world.rows(sa.select(jobs))
+
+
 def test_limits_are_the_operators_unless_requested() -> None:
     world = World("limits", {"job_limits": {"cpus": 2}, "job_maxima": {"memory_bytes": 2**30, "gpus": 1}})
     digits = world.dataset().id
