@@ -41,11 +41,11 @@ def test_script_sees_its_parameters(tmp_path: Path, script: str, expected: str) 
     (tmp_path / "lib").mkdir()
     (tmp_path / "lib/options.py").write_text(f"{PARSER}{EPOCHS}\nif __name__ == '__main__': p.add_argument('file')")
     (tmp_path / "train.py").write_text(script)
-    arguments, _ = choose(tmp_path, tmp_path / "train.py", PARAMETERS)
+    arguments, _ = choose([tmp_path], tmp_path / "train.py", PARAMETERS)
     assert subprocess.check_output([sys.executable, tmp_path / "train.py", *arguments], text=True).strip() == expected
 
 
 @pytest.mark.parametrize(("more", "unused"), [("", ["epoch"]), ("; os.environ['SM_HPS']", [])])
 def test_unused_parameters_are_named(tmp_path: Path, more: str, unused: list[str]) -> None:
     (tmp_path / "train.py").write_text(PARSER + EPOCHS + more)
-    assert choose(tmp_path, tmp_path / "train.py", {"epoch": 5}) == ([], unused)
+    assert choose([tmp_path], tmp_path / "train.py", {"epoch": 5}) == ([], unused)

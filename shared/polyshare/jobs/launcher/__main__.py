@@ -8,20 +8,26 @@ import shlex
 import sys
 from pathlib import Path
 
-from . import arguments, install
+from . import arguments, install, package
 
 
 def main(mode: str, *command: str) -> None:
-    code = Path(os.environ["SM_MODULE_DIR"]) if mode == "source" else None
-    install.set_up(Path.home() / ".polyshare", [code, code / "src"] if code else [])
-    line = _source_command(code, code / command[0]) if code else [sys.executable, *command]
+    installed = Path.home() / ".polyshare"
+    install.set_up(installed)
+    if mode == "source":
+        code = Path(os.environ["SM_MODULE_DIR"])
+        line = _source_command(code, code / command[0], installed)
+    else:
+        line = [sys.executable, *command]
     try:
         os.execv(line[0], line)  # noqa: S606
     except OSError as error:
         sys.exit(f"can't start {line[0]}, or the interpreter in its first line: {error.strerror}")
 
 
-def _source_command(code: Path, program: Path) -> list[str]:
+def _source_command(code: Path, program: Path, installed: Path) -> list[str]:
+    start = package.prepare(code, program, installed / ".source")  # before the source's modules are importable
+    install.add_to_path(installed, start.first, start.last)
     os.chdir(code)
     os.environ["PWD"] = str(code)
     for file in code.rglob("*"):  # a manifest has no modes
@@ -34,13 +40,16 @@ def _source_command(code: Path, program: Path) -> list[str]:
     if program.suffix == ".sh":
         shell = [] if program.read_bytes().startswith(b"#!") else ["/bin/sh"]
         return [*shell, str(program), *everything]
-    chosen, unused = arguments.choose(code, program, parameters)
-    if chosen not in ([], ["train"]):
+    chosen, unused = arguments.choose(start.last, program, parameters)
+    if start.module:
+        print(f"polyshare: python -m {shlex.join([start.module, *chosen])}", flush=True)
+    elif chosen not in ([], ["train"]):
         print(f"polyshare: python {shlex.join([program.name, *chosen])}", flush=True)
     if unused:
         warning = f"{program.name} seems to ignore parameters; declare options, or read SM_HPS: {', '.join(unused)}"
         Path(os.environ["SM_OUTPUT_DIR"], arguments.WARNING).write_text(warning)
-    return [sys.executable, str(program), *chosen]
+    started = ["-m", start.module] if start.module else [str(program)]
+    return [sys.executable, *started, *chosen]
 
 
 if __name__ == "__main__":

@@ -35,9 +35,12 @@ def as_sagemaker(parameters: Mapping[str, object]) -> list[str]:
     return words
 
 
-def choose(code: Path, program: Path, parameters: Mapping[str, object]) -> tuple[list[str], list[str]]:
-    """The program's arguments, and the names of the parameters that it seems to ignore."""
-    script = _Script([node for tree in _modules(code, program) for node in ast.walk(tree)])
+def choose(folders: Sequence[Path], program: Path, parameters: Mapping[str, object]) -> tuple[list[str], list[str]]:
+    """The program's arguments, and the names of the parameters that it seems to ignore.
+
+    `folders` are those of the source in which its imports search.
+    """
+    script = _Script([node for tree in _modules(folders, program) for node in ast.walk(tree)])
     before_command, after_command = list[str](), list[str]()
     undeclared = {}
     for name, value in sorted(parameters.items()):
@@ -186,7 +189,7 @@ class _Script:
             self.options.setdefault(option.keywords["dest"].strip("'"), option)
 
 
-def _modules(code: Path, program: Path) -> Iterator[ast.AST]:
+def _modules(folders: Sequence[Path], program: Path) -> Iterator[ast.AST]:
     """The program and the modules of the source that it imports, without those that are other programs."""
     files, program_parses = [program], False
     for file in files:  # the loop appends the imported files
@@ -201,7 +204,7 @@ def _modules(code: Path, program: Path) -> Iterator[ast.AST]:
             tree.body = [node for node in tree.body if not _is_main_block(node)]
             if not (program_parses and _runs_argparse(tree)):
                 yield tree
-        for imported in _imports_of(tree, file, (program.parent, code, code / "src")):
+        for imported in _imports_of(tree, file, (program.parent, *folders)):
             if imported not in files:
                 files.append(imported)
 

@@ -15,7 +15,7 @@ WHEELS = "/opt/polyshare/packages"  # in the sandbox
 LOCK = "polyshare-packages.json"  # see jobs.requirements.Lock
 
 
-def set_up(folder: Path, importable: Sequence[Path]) -> None:
+def set_up(folder: Path) -> None:
     """Install the packages and all commands in `folder`, and set the variables that lead later processes there."""
     (folder / "bin").mkdir(parents=True)
     if Path(WHEELS).is_dir():
@@ -23,11 +23,18 @@ def set_up(folder: Path, importable: Sequence[Path]) -> None:
         for wheel in sorted(Path(WHEELS).glob("*.whl")):
             _unpack(wheel, folder)
     _write_commands(folder)
-    last = [str(path) for path in importable if path.is_dir()]
     # Python does not read the .pth files of PYTHONPATH.
-    (folder / "sitecustomize.py").write_text(f"import site, sys\nsite.addsitedir({str(folder)!r})\nsys.path += {last}")
+    (folder / "sitecustomize.py").write_text(f"import site, sys\nsite.addsitedir({str(folder)!r})\n")
+    sys.path.insert(0, str(folder))
     for name, first in ("PYTHONPATH", folder), ("PATH", f"{folder}/bin:{Path(sys.executable).parent}"):
         os.environ[name] = f"{first}:{os.environ.get(name, '')}".rstrip(":")
+
+
+def add_to_path(folder: Path, first: Sequence[Path], last: Sequence[Path]) -> None:
+    """Make later processes search these folders before and after the packages that `set_up` put in `folder`."""
+    before, after = ([str(path) for path in paths if path.is_dir()] for paths in (first, last))
+    with (folder / "sitecustomize.py").open("a") as file:
+        file.write(f"sys.path[:0] = {before}\nsys.path += {after}\n")
 
 
 def _check_environment() -> None:
