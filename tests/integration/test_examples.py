@@ -74,6 +74,14 @@ def test_own_training_code_is_trained_fetched_and_verified(machine: Machine) -> 
     assert "proven" in run(machine, "python", "fetch_and_verify.py", "local/own", "own", folder="examples")
 
 
+def test_the_best_trial_of_a_search_gets_the_alias(machine: Machine) -> None:
+    assert "local/tuned@best has" in run(machine, "python", "tune.py", "2", folder="examples")
+    versions = machine.json("compare", "local/tuned@1", "local/tuned@2").values()
+    scores = [facts["metric validation accuracy"] for facts in versions]
+    (chosen,) = machine.json("compare", "local/tuned@best").values()
+    assert chosen["metric validation accuracy"] == max(scores) > min(scores)
+
+
 @pytest.mark.exhaustive
 def test_a_model_of_the_hub_is_fine_tuned_translated_and_verified(machine: Machine) -> None:
     shown = run(machine, "sh", "examples/text_classifier/run.sh")
