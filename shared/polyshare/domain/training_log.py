@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from polyshare.domain.metrics import NUMBER, flatten
+from polyshare.domain.progress_bars import OBJECT_START, split_bar
 
 _LONGEST = 2000  # characters of a line that are read
 _STEPS = ("epoch", "step", "iteration")
@@ -20,7 +21,8 @@ _STEPS = ("epoch", "step", "iteration")
 _PAIR = re.compile(rf"(?<![\w@./'-])[\d_@./'-]*([A-Za-z][\w@./'-]*(?: [a-z]\w*)?)\"?\s*[:=]\s*({NUMBER})(?![\w%/:.])")
 # Values in a printed dict that are no literals: nan, np.float64(0.5), tensor(0.5, device='cuda:0').
 _PRINTED = re.compile(rf"(?<=': )(?:(-?nan|-?inf)\b|[a-zA-Z][\w.]*\(({NUMBER})(?:,[^()]*)?\))")
-_COLOURS = re.compile(r"\x1b\[[\d;]*m|\x08")
+_CODES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]|\x08")  # in the logs of earlier releases
+_BAR = re.compile(r"[━█]|\[[=>.#\- ]{5,}\]|\d(?:%|/\d+)$")  # text that an object can follow on its line
 _COUNTED = re.compile(r"^\s*(?:\[(\d{1,15})\]|(\d{1,15}):)\s")  # XGBoost, LightGBM, CatBoost
 _EPOCH = re.compile(r"^\s*Epoch (\d{1,15})")  # Keras, on the line before its values; Lightning, on the same line
 _KERAS = re.compile(r"^\s*(\d+)/\1\b.* - ")  # the line of a finished epoch
@@ -30,8 +32,7 @@ _IGNORED = ("v_num", "total", "remaining", "best")
 def read_metrics(log: str) -> Iterator[dict[str, float]]:
     """The metrics of each step, in order, with its number as `epoch`, `step` or `iteration` if that is known."""
     epoch: float | None = None
-    for line in re.split(r"[\r\n]+", log):
-        text = _COLOURS.sub("", line[:_LONGEST])
+    for text in _texts(log):
         if found := _EPOCH.match(text):
             epoch = float(found[1])
         number = _COUNTED.match(text)
@@ -48,6 +49,18 @@ def read_metrics(log: str) -> Iterator[dict[str, float]]:
         elif of_epoch and epoch is not None:
             values = {"epoch": epoch, **values}
         yield values
+
+
+def _texts(log: str) -> Iterator[str]:
+    """The lines of a log. A progress bar and the text that was printed after it count as two."""
+    for line in re.split(r"[\r\n]+", log):
+        bar, text = split_bar(_CODES.sub("", line)[:_LONGEST])
+        if bar:
+            yield bar
+        start = OBJECT_START.search(text)
+        if start and _BAR.search(text, 0, start.start()):
+            text = text[start.start() :]
+        yield text
 
 
 def _members(text: str) -> dict[str, float]:

@@ -40,6 +40,12 @@ def test_long_log_keeps_head_and_tail_and_marks_the_gap(tmp_path: Path) -> None:
     assert len(tail) <= 16 * 1024
 
 
+def test_progress_bar_does_not_displace_other_lines(tmp_path: Path) -> None:
+    bar = b"".join(b"\r%d of 999" % i for i in range(1000))
+    kept, tail = write_log(tmp_path / "log", bar + b"\nhalf\n" + bar, 1000)
+    assert kept.decode() == tail == "999 of 999\nhalf\n999 of 999"
+
+
 def test_tail_of_a_short_log_is_available(tmp_path: Path) -> None:
     _, tail = write_log(tmp_path / "log", b"x" * 100 + b"\nlast", 100_000)
     assert tail.endswith("\nlast")

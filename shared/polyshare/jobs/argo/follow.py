@@ -11,6 +11,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from polyshare.domain.progress_bars import collapse
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object
@@ -314,7 +315,7 @@ def _first_container(api: KubernetesApi, pod: Object) -> dict[str, str] | str:
 
 def _tail(api: KubernetesApi, pod: str) -> str:
     output = b"".join(api.log(pod, RUN, tailLines=200, limitBytes=262_144))
-    return output[-_TAIL_BYTES:].decode(errors="replace")
+    return collapse(output)[-_TAIL_BYTES:].decode(errors="replace")
 
 
 def _event(api: KubernetesApi, kind: str, name: str, reason: str) -> str:

@@ -11,9 +11,12 @@ from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 
+from polyshare.domain.progress_bars import Screen
+
 _TAIL = 16 * 1024  # bytes shown while it runs
 _RATE = 8 * 1024**2  # bytes read per second after the head is full, so that endless output uses little CPU
 _PIPE = 64 * 1024
+_REST = 9  # times the CPU time for collapsing progress bars, so that endless bars use little CPU too
 
 
 class Log:
@@ -26,6 +29,7 @@ class Log:
         self._chunks: deque[bytes] = deque()
         self._kept = 0
         self._dropped = 0
+        self._screen = Screen()
         self._after: float = 0
         self._closed_pause = 0.002
         self.news = False
@@ -37,6 +41,7 @@ class Log:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self._store(self._screen.unfinished())
         if self._dropped:
             self._file.write(f"\n… {self._dropped} bytes omitted …\n".encode())
         self._file.write(b"".join(self._chunks))
@@ -79,7 +84,7 @@ class Log:
     def tail(self) -> str:
         """The last 16 KiB, beginning at a line if possible."""
         self.news = False
-        data = b""
+        data = self._screen.unfinished()
         for chunk in reversed(self._chunks):
             data = chunk + data
             if len(data) >= _TAIL:
@@ -101,8 +106,13 @@ class Log:
         return lines[-1][:500] if lines else ""
 
     def add(self, data: bytes) -> None:
-        """Append output."""
+        """Append output. Of a progress bar, only the last state stays."""
         self.news = True
+        began = time.thread_time()
+        self._store(self._screen.add(data))
+        self._after = max(self._after, time.monotonic()) + _REST * (time.thread_time() - began)
+
+    def _store(self, data: bytes) -> None:
         if self._room:
             self._file.write(data[: self._room])
             data, self._room = data[self._room :], max(0, self._room - len(data))
