@@ -10,6 +10,7 @@ import pytest
 
 from polyshare.errors import Unavailable
 from tests.support.machine import Machine, wait_until
+from tests.support.parcels import parcels, text, write
 
 pytestmark = pytest.mark.slow
 CODE = """
@@ -55,6 +56,22 @@ def test_training_starts_from_a_registered_model_and_is_repeated(
     again = stack.json("model", "add", "--like", "local/tuned", "--param", "rate=0.1", "--no-translate")
     assert (again["name"], again["version"]) == ("tuned", 2)
     assert seen(stack, again["id"], tmp_path / "again").endswith('"base": ["seen.json"], "rate": 0.1}')
+
+
+@pytest.mark.parametrize("more_files", [0, 100], ids=["single files", "packs"])
+def test_new_test_set_replaces_the_old_one_and_unused_files_are_named(
+    stack: Machine, tmp_path: Path, more_files: int
+) -> None:
+    files = {"a.csv": "", "train/a.csv": text(parcels()), "test/old.csv": text(parcels(50, seed=1))}
+    files |= {f"notes/{number}.md": "" for number in range(more_files)}
+    dataset = stack.json("dataset", "add", str(write(tmp_path / "data", files)))["id"]
+    new = stack.json("dataset", "add", str(write(tmp_path / "new", {"new.csv": text(parcels(20, seed=2))})))["id"]
+    add = ("model", "add", "--no-translate")
+    first = stack.json(*add, "--dataset", dataset, "--image", "uv:sklearn")["id"]
+    tested = stack.json(*add, "--like", first, "--input", f"test={new}", "--follow")["id"]
+    shown = stack.polyshare("show", tested).stdout
+    assert "train: a.csv; test: test/new.csv\n" in shown
+    assert "a.csv, replaced by the same path in train/" in shown
 
 
 def test_log_is_followed_and_models_are_compared(stack: Machine, dataset: str, tmp_path: Path) -> None:

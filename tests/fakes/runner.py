@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from io import BytesIO
 from typing import Any, Protocol
 
@@ -130,7 +130,10 @@ class FakeRunner:
                     entry = Entry.from_json({key: item.get(key) for key in ("path", "size", "digest", "parts")})
                     if entry_of(entry.path, own[entry.path]) != entry:
                         raise Mismatch(f"input {channel}/{entry.path} does not match its registered digest")
-                found |= _unpacked(channel, own) if LIST in own else {f"{channel}/{path}": own[path] for path in own}
+                if LIST in own:
+                    found |= _unpacked(channel, document["inputs"], own)
+                else:
+                    found |= {f"{channel}/{path}": own[path] for path in own}
             return found
         except _Fenced:
             return None
@@ -194,10 +197,10 @@ def perform(action: str, parameters: Mapping[str, Any], inputs: Mapping[str, byt
     return {"model.onnx": b"onnx" + state.digest(), "certificate.json": b'{"verdict":"agrees"}'}
 
 
-def _unpacked(role: str, objects: Mapping[str, bytes]) -> dict[str, bytes]:
+def _unpacked(role: str, roles: Collection[str], objects: Mapping[str, bytes]) -> dict[str, bytes]:
     """The files of an input with packs, by channel and path."""
     found = {}
-    for channel, path, file in channel_files(role, Listing.read(BytesIO(objects[LIST])), lambda file: file.path):
+    for channel, path, file in channel_files(role, Listing.read(BytesIO(objects[LIST])), lambda file: file.path, roles):
         data = objects[file.path if file.pack is None else pack_path(file.pack)]
         found[f"{channel}/{path}"] = data[file.offset : file.offset + file.size]
     return found

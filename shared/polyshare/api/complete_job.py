@@ -87,6 +87,8 @@ class JobDocument(Struct, kw_only=True):
     inputs: dict[str, str] = {}
     """Digests of the inputs, by role, for the run record."""
     channels: dict[str, list[dict[str, Any]]] = {}
+    shadowed: list[str] = []
+    """Files of the dataset that are in no channel, because a file in its folder train has their place."""
     gate: str | None = None
     """The gate's environment; only of translations."""
     verifier: str | None = None

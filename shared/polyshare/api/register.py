@@ -59,7 +59,8 @@ class RegisterImportedModel(Registration, kw_only=True):
 
 class RegisterModel(Registration, kw_only=True):
     dataset: Ref | None = None
-    """A dataset whose folders `train` and `test` become the channels of these names."""
+    """A dataset whose folders `train` and `test` become the channels of these names. An input `test` replaces the
+    folder."""
     inputs: Annotated[dict[Annotated[str, Meta(pattern=CHANNEL)], Ref], Meta(max_length=16)] = {}
     """Datasets, and models to start from, each for a channel of its own. The training finds them in
     /opt/ml/input/data/<channel>. The channel python-packages is for resolved requirements (docs/training.md)."""

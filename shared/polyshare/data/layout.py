@@ -66,7 +66,9 @@ def tables(sources: Sequence[Source], report: Report, *, stated: bool = False) -
     found = [one for one in found if one.name != "dataset.json"] or found
     if not stated:
         found = [one for one in found if not _ABOUT.fullmatch(one.stem)] or found
-        found = _without_extras(_without_copies(found, report))
+        channel = [one for one in found if _in_test_channel(one)]
+        others = [one for one in found if not _in_test_channel(one)]
+        found = _without_extras(_without_copies(others, report)) + _without_copies(channel, report)
     return _grouped(_with_splits(found))
 
 
@@ -115,8 +117,7 @@ def _without_copies(sources: list[Source], report: Report) -> list[Source]:
 
 def _without_extras(sources: list[Source]) -> list[Source]:
     """Beside files named train and test, leave out those of no split: they are other tables, or all rows together."""
-    has_both = {"train", "test"} <= set(map(split_of, sources))
-    if has_both and not any(map(_in_test_channel, sources)):
+    if {"train", "test"} <= set(map(split_of, sources)):
         return [one for one in sources if split_of(one)]
     return sources
 
@@ -137,10 +138,14 @@ def _with_splits(sources: list[Source]) -> list[tuple[str | None, Source]]:
 
 
 def _grouped(files: list[tuple[str | None, Source]]) -> Splits:
+    """The files by split. Those of the channel test replace other test files, as `--input test=NEW` means."""
     found: Splits = {}
+    has_test_channel = any(_in_test_channel(one) for _, one in files)
     has_training = any(split in (None, "train") for split, _ in files)
     for split, one in files:
         if not has_training and not _in_test_channel(one):  # there is nothing else to train on
             split = "train"
-        found.setdefault(split or "train", []).append(one)
+        is_replaced = split == "test" and has_test_channel and not _in_test_channel(one)
+        if not is_replaced:
+            found.setdefault(split or "train", []).append(one)
     return found

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import TypeVar
 
 T = TypeVar("T")
@@ -10,15 +10,27 @@ CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
 PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
 
 
-def channel_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:
+def channel_files(
+    role: str, files: Iterable[T], path_of: Callable[[T], str], roles: Collection[str] = ()
+) -> Iterator[tuple[str, str, T]]:
     """Yield (channel, path in it, file) for the files of an input. `files` is iterated more than once.
 
     An input with the role `dataset` has two channels, train and test: its folders of these names. Its other files
     belong to train. The role of another input is its channel: the folder of that name, or all files.
+    `roles` are those of all the job's inputs. An input test replaces the dataset's folder test.
     """
-    if role == "dataset":
-        return _dataset_files(files, path_of)
-    return _role_files(role, files, path_of)
+    if role != "dataset":
+        return _role_files(role, files, path_of)
+    return (found for found in _dataset_files(files, path_of) if found[0] not in roles)
+
+
+def shadowed(files: Iterable[T], path_of: Callable[[T], str]) -> list[str]:
+    """The paths of a dataset that a job doesn't get, such as a.csv beside train/a.csv, which has its place."""
+    others = {path for path in map(path_of, files) if not path.startswith(("train/", "test/"))}
+    if not others:
+        return []
+    in_train = (path.removeprefix("train/") for path in map(path_of, files) if path.startswith("train/"))
+    return sorted(others.intersection(in_train))
 
 
 def _role_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:
@@ -30,12 +42,10 @@ def _role_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> I
 
 
 def _dataset_files(files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:
-    others = {path for path in map(path_of, files) if not path.startswith(("train/", "test/"))}
-    if others:  # a file in train/ takes precedence over one with the same path outside it
-        others -= {path.removeprefix("train/") for path in map(path_of, files) if path.startswith("train/")}
+    left_out = set(shadowed(files, path_of))
     for file in files:
         head, _, rest = path_of(file).partition("/")
         if rest and head in ("train", "test"):
             yield head, rest, file
-        elif path_of(file) in others:
+        elif path_of(file) not in left_out:
             yield "train", path_of(file), file

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import groupby, islice
@@ -18,8 +18,9 @@ from polyshare.domain.hashing import part_count, part_range
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest, pack_path
 from polyshare.errors import Mismatch
-from polyshare.jobs import outputs
-from polyshare.jobs.channels import channel_files
+from polyshare.jobs import outputs, results
+from polyshare.jobs.channels import channel_files, shadowed
+from polyshare.jobs.contract import Layout
 from polyshare.jobs.remote import MOST_URLS, Remote, Signed
 from polyshare.transport.pool import Transfers, batches
 
@@ -66,18 +67,21 @@ def fetch(remote: Remote, files: Sequence[tuple[str, Entry, Path]]) -> None:
             raise Mismatch(f"input {channel}/{entry.path} does not match its registered digest")
 
 
-def fetch_packed(remote: Remote, role: str, manifest: Manifest, work: Path, folder: Callable[[str], Path]) -> list[str]:
+def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Manifest, layout: Layout) -> list[str]:
     """Download an input whose small files are in packs, see `domain.listing`. Returns its channels.
 
-    `folder` returns the folder of a channel. Raises Mismatch if a digest is wrong.
+    `roles` are those of all the job's inputs. Raises Mismatch if a digest is wrong.
     """
+    work, folder = layout.work, layout.channel
     entries = {entry.path: entry for entry in manifest.entries}
     fetch(remote, [(role, entries[LIST], work / LIST)])
     alone: list[tuple[str, Entry, Path]] = []
     channels: dict[str, None] = {}
 
     def packed(listing: Listing) -> Iterator[tuple[str, Path, Listed]]:
-        for channel, path, file in channel_files(role, listing, lambda file: file.path):
+        if role == "dataset":
+            results.note_shadowed(layout, shadowed(listing, lambda file: file.path))
+        for channel, path, file in channel_files(role, listing, lambda file: file.path, roles):
             channels[channel] = None
             if file.pack is None:
                 alone.append((role, entries[file.path], folder(channel) / path))

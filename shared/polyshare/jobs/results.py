@@ -18,6 +18,7 @@ from polyshare.jobs.launcher.arguments import WARNING
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
+_SHADOWED = "shadowed.txt"  # in a job's folder, outside the sandbox
 
 
 def metadata(layout: Layout) -> dict[str, Any]:
@@ -27,6 +28,7 @@ def metadata(layout: Layout) -> dict[str, Any]:
     fields = _metrics(layout)
     if report := outputs.read_small(layout.output, "data-report.txt", _MAX_BYTES):
         lines = [printable(line)[:1000] for line in report.decode(errors="replace").splitlines()[:200]]
+        lines = _with_shadowed(layout, lines)
         while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
             lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = ["notice: the log has more lines"]
         fields[DATA_REPORT] = "\n".join(lines)
@@ -38,6 +40,13 @@ def metadata(layout: Layout) -> dict[str, Any]:
     with suppress(Invalid):  # the detected framework takes precedence
         fields |= check_fields({"framework": isolated_find.find(layout.model).framework[:100]})
     return fields
+
+
+def note_shadowed(layout: Layout, paths: list[str]) -> None:
+    """Remember the files of the dataset that the training doesn't get, and so can't name in its report on the data."""
+    if paths:
+        names = few([printable(path)[:80] for path in paths], 8)
+        (layout.work / _SHADOWED).write_text(f"unused: {names}, replaced by the same path in train/", "utf-8")
 
 
 def keep_evaluation(layout: Layout, report: Path) -> None:
@@ -57,6 +66,15 @@ def failure(layout: Layout) -> str:
     """The reason in /opt/ml/output/failure, as printable text; empty if there is none."""
     text = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
     return "".join(c if c.isprintable() else " " for c in text).strip()[:2000]
+
+
+def _with_shadowed(layout: Layout, report: list[str]) -> list[str]:
+    """A report on the data with the line of `note_shadowed`, if there is one, before its notices and warnings."""
+    noted = layout.work / _SHADOWED
+    if not noted.is_file():
+        return report
+    at = next((at for at, line in enumerate(report) if line.startswith(("notice:", "warning:"))), len(report))
+    return [*report[:at], noted.read_text("utf-8"), *report[at:]]
 
 
 def _metrics(layout: Layout) -> dict[str, Scalar]:

@@ -368,12 +368,13 @@ class _Attempt:
                 entries = [Entry.from_json({key: item.get(key) for key in _ENTRY}) for item in items]
                 manifest = Manifest.of(entries)
                 if manifest.is_packed:
-                    work, folder = self._place.work, self._layout.channel
-                    named.extend(files.fetch_packed(self._remote, channel, manifest, work, folder))
+                    roles = self._document.inputs.keys()
+                    named.extend(files.fetch_packed(self._remote, channel, roles, manifest, self._layout))
                 elif entries:
                     named.append(channel)
                     unpacked += [(channel, entry, self._layout.channel(channel) / entry.path) for entry in entries]
             files.fetch(self._remote, unpacked)
+            results.note_shadowed(self._layout, self._document.shadowed)
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise

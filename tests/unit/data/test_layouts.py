@@ -26,6 +26,7 @@ TRAIN, TEST = text(ROWS), text(OTHERS)
 LAYOUTS = {
     "side by side": {"train.csv": TRAIN, "test.csv": TEST},
     "with all rows too": {"train.csv": TRAIN, "test.csv": TEST, "all.csv": text(ROWS + OTHERS)},
+    "new test set": {"train.csv": TRAIN, "test.csv": TRAIN, "all.csv": TRAIN, "test/test.csv": TEST},
     "capitals": {"Train/a.csv": TRAIN, "Test/a.csv": TEST},
     "Hugging Face": {
         "data/train-00000.parquet": parquet(ROWS),

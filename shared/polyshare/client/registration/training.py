@@ -14,7 +14,7 @@ from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata, training_packages
-from polyshare.client.registration.like import request_of
+from polyshare.client.registration.like import inputs_like, request_of
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
 from polyshare.disk import folder
 from polyshare.disk.folder import Source
@@ -25,7 +25,6 @@ from polyshare.domain.program import check_program
 from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
-from polyshare.jobs.channels import PACKAGES
 from polyshare.verify.document import content_of
 from polyshare.verify.signature import training_root
 
@@ -120,12 +119,9 @@ def _request(
 ) -> api.RegisterModel:
     """The request without new code. The user's choices replace `defaults`, the fields of an earlier request."""
     fields = {**defaults, **{name: value for name, value in training.options.items() if value is not None}}
-    channels = defaults.get("inputs", {})
-    has_other_data = training.dataset is not None or any(name != PACKAGES for name in training.inputs)
-    if has_other_data:
-        fields["dataset"] = training.dataset
-        channels = {name: ref for name, ref in channels.items() if name == PACKAGES}
-    fields["inputs"] = {**channels, **training.inputs}
+    fields["inputs"] = inputs_like(connection, defaults.get("inputs", {}), training.dataset, training.inputs)
+    if "dataset" not in training.inputs:  # the registry refuses that channel
+        fields["dataset"] = fields["inputs"].pop("dataset", None)
     if "image" not in fields:
         raise Invalid("a training needs an image, such as uv:sklearn")
     owner, short = split_name(connection, details.name, details.organisation)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import tempfile
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -87,17 +87,17 @@ def _fetch(client: Client, document: AssetDocument, layout: contract.Layout, fol
         if parent is None or parent.id is None:
             raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: ask its owner to share it")
         client.fetch(parent.id, folder / str(number))
-        yield from _place(folder / str(number), role, layout)
+        yield from _place(folder / str(number), role, own.roles, layout)
     if document.source:
         client.fetch(document, folder / "source", part="source")
         (folder / "source").rename(layout.code)
 
 
-def _place(folder: Path, role: str, layout: contract.Layout) -> Iterator[str]:
+def _place(folder: Path, role: str, roles: Collection[str], layout: contract.Layout) -> Iterator[str]:
     """Move an input's files to its channels."""
     found = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
     paths = sorted(found - {DOCUMENT, LIST})  # in a manifest's order: the job had its channels in this order too
-    for channel, inner, path in channel_files(role, paths, str):
+    for channel, inner, path in channel_files(role, paths, str, roles):
         target = layout.channel(channel) / inner
         target.parent.mkdir(parents=True, exist_ok=True)
         (folder / path).rename(target)

@@ -25,7 +25,7 @@ from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
-from polyshare.jobs.channels import CODE, channel_files
+from polyshare.jobs.channels import CODE, channel_files, shadowed
 from polyshare.operations.access import note_reader, requester
 from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import readable, standing
@@ -47,6 +47,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
             if is_first and parent.visibility != Visibility.PUBLIC:
                 note_reader(connection, requester(row, asset), parent, ports.clock.now(), job=job, **{"for": asset.id})
         channels = channels_of(connection, ports, row, asset)
+        left_out = _shadowed(connection, inputs)
         estimates = job_limits.estimates(connection, asset.id)
     request = asset.request or {}
     document = JobDocument(
@@ -65,6 +66,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         maxima=job_limits.maxima(ports.settings, row.action),
         inputs=inputs_of(request),
         channels={name: [_item_json(ports, item) for item in items] for name, items in channels.items()},
+        shadowed=left_out,
         traceparent=row.traceparent or "",
     )
     if row.action is Action.TRANSLATE:
@@ -186,12 +188,14 @@ def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset)
     if row.inbox is not None:
         return {"inbox": [{"path": LIST, "size": row.inbox.key_size, "digest": row.inbox.key_digest}]}
     channels: dict[str, list[dict[str, Any]]] = {}
-    for parent, role in readable_inputs(connection, row, asset, ports.clock.now()):
+    inputs = readable_inputs(connection, row, asset, ports.clock.now())
+    roles = [role for _, role in inputs]
+    for parent, role in inputs:
         items = _items(connection, parent.id, "result" if parent.kind in (Kind.MODEL, Kind.TRANSLATION) else "content")
         if any(item["path"] == LIST for item in items):
             channels[role] = items
             continue
-        for channel, path, item in channel_files(role, items, itemgetter("path")):
+        for channel, path, item in channel_files(role, items, itemgetter("path"), roles):
             channels.setdefault(channel, []).append({**item, "path": path})
     source = _items(connection, asset.id, "source")
     if source:
@@ -223,6 +227,13 @@ def _items(connection: sa.Connection, asset: str, part: str) -> list[dict[str, A
         sa.select(files).where(files.c.asset == asset, files.c.part == part).order_by(files.c.position)
     )
     return [{"path": r.path, "size": r.size, "digest": r.digest, "key": r.key} for r in rows]
+
+
+def _shadowed(connection: sa.Connection, inputs: list[tuple[Asset, str]]) -> list[str]:
+    for parent, role in inputs:
+        if role == "dataset":
+            return shadowed(_items(connection, parent.id, "content"), itemgetter("path"))
+    return []
 
 
 def _item_json(ports: Ports, item: dict[str, Any]) -> dict[str, Any]:

@@ -98,8 +98,8 @@ def _inputs(connection: sa.Connection, caller: Caller, body: RegisterModel, now:
         raise Invalid(f"the channel {reserved.pop()!r} is reserved: choose another name, such as train or base")
     if body.dataset is None and not body.inputs.keys() - {PACKAGES}:
         raise Invalid("a training needs a dataset or other inputs")
-    if body.dataset is not None and {"train", "test"} & body.inputs.keys():
-        raise Invalid("the dataset has the channels train and test: pass it as the input train instead")
+    if body.dataset is not None and "train" in body.inputs:
+        raise Invalid("the dataset has the channel train: pass either a dataset or the input train")
     found = {}
     if body.dataset is not None:
         found["dataset"] = usable_parent(connection, caller, body.dataset, Kind.DATASET, now, body.allow_revoked)

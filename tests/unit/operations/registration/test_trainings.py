@@ -37,6 +37,12 @@ def test_each_input_has_its_channel_and_is_a_parent(world: World) -> None:
     assert record.roles == ["train", "test", "base"]
 
 
+def test_input_test_replaces_only_the_test_folder_of_the_dataset(world: World) -> None:
+    dataset = world.dataset({"train/a.csv": b"1", "validation/a.csv": b"22", "test/old.csv": b"333"})
+    model = world.model(dataset.id, inputs={"test": world.dataset({"new.csv": b"4444"}).id}, translate=False)
+    assert files_in(world, model.id) == {"train/a.csv": 1, "train/validation/a.csv": 2, "test/new.csv": 4}
+
+
 def test_trained_model_can_be_the_base_of_another(world: World) -> None:
     digits = world.dataset().id
     first = world.model(digits, translate=False)
@@ -54,7 +60,7 @@ def test_trained_model_can_be_the_base_of_another(world: World) -> None:
     [
         (None, {}, "needs a dataset or other inputs"),
         (None, {"model": "REF"}, "'model' is reserved"),
-        ("REF", {"test": "REF"}, "pass it as the input train"),
+        ("REF", {"train": "REF"}, "either a dataset or the input train"),
         ("REF", {"more": "REF"}, "for two channels"),
     ],
 )
