@@ -15,6 +15,7 @@ _PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "infra/**/README.md")
 _PAGES = sorted(page for pattern in _PATTERNS for page in ROOT.glob(pattern) if ".terraform" not in page.parts)
 _FOLDERS = ("contracts", "docs", "examples", "functions", "infra", "requirements", "shared", "tests", "tools")
 _EXAMPLES = {"model.py", "tests/vectors/interface/COMMIT.txt"}  # files that the reader creates
+_EXAMPLES |= {"pkg/__main__.py", "pkg/train.py", "pkg/types.py"}
 _SHELLS = ("sh", "shell", "bash")
 _BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
 
