@@ -63,7 +63,9 @@ class Plan:
     base: dict[str, Any]
 
     def fit(self, attempt: validation.Attempt) -> validation.Fitted:
-        model, package = make_model(self.name, self._parameters(attempt))
+        trained = attempt.trained
+        held_out = attempt.held_out if self.patience else None
+        model, package = make_model(self.name, self._parameters(attempt.rounds, stops_early=held_out is not None))
         # XGBoost takes classes as numbers, and the files of LightGBM have numbers only.
         numbered = None if package == "catboost" else self.classes
 
@@ -74,7 +76,6 @@ class Plan:
             answers = model.predict(x).reshape(len(x))
             return answers if numbered is None else numbered[answers]
 
-        trained, held_out = attempt.trained, attempt.held_out
         more = _fit_arguments(model, package, self.patience if held_out else 0, self.base)
         if held_out:
             more["eval_set"] = [(held_out.x, labels(held_out.y))]
@@ -85,13 +86,13 @@ class Plan:
             raise Refused(f"{self.name} can't be trained on these data with these parameters: {error}") from error
         return validation.Fitted(model, predict, _best_rounds(model, package) if held_out else 0)
 
-    def _parameters(self, attempt: validation.Attempt) -> dict[str, Any]:
+    def _parameters(self, rounds: int | None, *, stops_early: bool) -> dict[str, Any]:
         """The user's parameters, with the number of rounds for this attempt."""
         found = dict(self.parameters)
         name = next((one for one in ROUNDS_NAMES if one in found), ROUNDS_NAMES[0])
-        if attempt.rounds:
-            found[name] = attempt.rounds
-        elif attempt.held_out:
+        if rounds:
+            found[name] = rounds
+        elif stops_early:
             found.setdefault(name, ROUNDS)
         return found
 

@@ -53,7 +53,7 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
     found: dict[str, Answers] = {}
     if rows.validation is not None:
         rows.report.add("validation", f"the {counted(len(rows.validation.y), 'row')} of the validation files")
-        final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows) if stops_early else None))
+        final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows)))
         found["validation"] = _answers(final, rows.train, rows.validation, rows)
     elif stops_early or rows.test is None:
         final, found = _validate(fit, rows, stops_early=stops_early)

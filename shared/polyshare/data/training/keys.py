@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 import numpy as np
 import pyarrow as pa
@@ -34,6 +35,8 @@ _TIME_NAME = re.compile(
 )
 _BIRTH = re.compile(r"birth|born|^dob$|geburt|naissance|nacimiento|expir")
 _MIN_GROUPS = 3
+_MIN_UNNAMED_GROUPS = 8  # fewer values are categories, which the model will meet again
+_MAX_RUNS = 1.2  # stretches of rows per group
 _MIN_SHARED = 0.25  # the share of rows that repeat an earlier row's group
 _MIN_TIMES = 5  # different ones
 _MAX_MISSING_TIMES = 0.1
@@ -64,17 +67,6 @@ def groups_of(cells: Cells, options: Options) -> np.ndarray:
     return np.asarray(groups)
 
 
-def repeats(groups: np.ndarray, least: int = _MIN_GROUPS) -> bool:
-    """Whether there are enough groups, and enough rows that share theirs."""
-    sizes = np.bincount(groups)
-    return bool(np.sum(sizes > 1) >= least and 1 - np.count_nonzero(sizes) / len(groups) >= _MIN_SHARED)
-
-
-def are_together(groups: np.ndarray) -> bool:
-    """Whether the rows of each group follow each other, apart from a few exceptions."""
-    return bool(np.count_nonzero(np.diff(groups)) < 1.2 * len(np.unique(groups)))
-
-
 def find_groups(tables: Sequence[Table], names: Sequence[str], options: Options) -> str | None:
     """The first column that is named like the identifier of a person or a thing, and whose values repeat."""
     for name in names:
@@ -82,10 +74,22 @@ def find_groups(tables: Sequence[Table], names: Sequence[str], options: Options)
         if not is_identifier and not _PERHAPS_IDENTIFIED.fullmatch(key(name)):
             continue
         groups = groups_of(column(tables, name), options)
-        has_numbers = not np.isnan(numbers.read(tables[0].head(_HEAD), name, options).values).all()
-        if repeats(groups) and (is_identifier or not has_numbers or are_together(groups)):
+        has_numbers = len(_first_numbers(tables[0], name, options)) > 0
+        if _repeat(groups, _MIN_GROUPS) and (is_identifier or not has_numbers or _are_together(groups)):
             return name
     return None
+
+
+def possible_groups(tables: Sequence[Table], name: str, rows: np.ndarray, options: Options) -> np.ndarray | None:
+    """The groups of these rows, if the column is more like an identifier than like a measurement or a category."""
+    values = _first_numbers(tables[0], name, options)
+    if np.any(values != np.floor(values)):
+        return None
+    groups = groups_of(column(tables, name).take(rows), options)
+    if not _repeat(groups, _MIN_UNNAMED_GROUPS):
+        return None
+    has_many_texts = not len(values) and np.sum(np.bincount(groups) > 1) > inference.MAX_CATEGORIES
+    return groups if inference.IDENTIFIER.fullmatch(name) or has_many_texts or _are_together(groups) else None
 
 
 def times_of(tables: Sequence[Table], name: str, options: Options, order: str | None = None) -> np.ndarray:
@@ -108,13 +112,32 @@ def find_time(tables: Sequence[Table], names: Sequence[str], options: Options, o
     heads = [table.head(_HEAD) for table in tables]
     found: dict[tuple[bool, bool], Key] = {}  # the first column of each rank
     for name in names:
-        has_dates = not _BIRTH.search(key(name)) and inference.has_dates(heads, name, options)
+        if _BIRTH.search(key(name)):
+            continue
+        has_dates = not len(_first_numbers(tables[0], name, options)) and inference.has_dates(heads, name, options)
         if has_dates or _TIME_NAME.fullmatch(key(name)):
             with suppress(Unreadable):
                 values = times_of(tables, name, options, orders.get(name))
                 if _are_times(values, has_dates=has_dates):
                     found.setdefault((_is_sorted(values), has_dates), Key(values, name))
     return found[max(found)] if found else None
+
+
+def _first_numbers(table: Table, name: str, options: Options) -> np.ndarray:
+    head = replace(table, columns={name: table.columns[name]}).head(_HEAD)
+    values = numbers.read(head, name, options).values
+    return np.asarray(values[~np.isnan(values)])
+
+
+def _repeat(groups: np.ndarray, least: int) -> bool:
+    """Whether there are enough groups, and enough rows that share theirs."""
+    sizes = np.bincount(groups)
+    return bool(np.sum(sizes > 1) >= least and 1 - np.count_nonzero(sizes) / len(groups) >= _MIN_SHARED)
+
+
+def _are_together(groups: np.ndarray) -> bool:
+    """Whether the rows of each group follow each other, apart from a few exceptions."""
+    return bool(np.count_nonzero(np.diff(groups)) < _MAX_RUNS * len(np.unique(groups)))
 
 
 def _are_times(values: np.ndarray, *, has_dates: bool) -> bool:
@@ -134,15 +157,3 @@ def _is_within(values: np.ndarray, low: float, high: float) -> bool:
 
 def _is_sorted(values: np.ndarray) -> bool:
     return not np.any(np.diff(values) < 0)
-
-
-def could_identify(table: Table, name: str, groups: np.ndarray, options: Options) -> bool:
-    """Whether a column is more like an identifier than like a measurement or a category."""
-    if inference.IDENTIFIER.fullmatch(name):
-        return True
-    values = numbers.read(table.head(_HEAD), name, options).values
-    known = values[~np.isnan(values)]
-    if len(known):
-        return bool(np.all(known == np.floor(known))) and are_together(groups)
-    repeated = int(np.sum(np.bincount(groups) > 1))
-    return are_together(groups) or repeated > inference.MAX_CATEGORIES

@@ -18,7 +18,6 @@ from polyshare.data.training.neighbours import Neighbours
 _STATED = "as the parameter says"
 _BLOCKS = 10
 _MIN_ROWS = 50  # fewer rows don't show that they are related
-_MIN_UNNAMED_GROUPS = 8  # fewer values are categories, which the model will meet again
 _MAX_COLUMNS, _MAX_CANDIDATES = 200, 10  # that are examined as groups
 
 
@@ -132,10 +131,8 @@ class Chooser:
         """The columns that could be groups, with their values in these rows."""
         found = []
         for name in self._names[:_MAX_COLUMNS]:
-            groups = keys.groups_of(keys.column(self._tables, name).take(rows), self._options)
-            if keys.repeats(groups, _MIN_UNNAMED_GROUPS) and keys.could_identify(
-                self._tables[0], name, groups, self._options
-            ):
+            groups = keys.possible_groups(self._tables, name, rows, self._options)
+            if groups is not None:
                 found.append((name, groups))
         return found[:_MAX_CANDIDATES]
 

@@ -22,7 +22,7 @@ MAX_WORDS = 10_000  # of all columns together
 _MAX_DENSE_CELLS = 50_000_000  # rows × words, for models that take no sparse matrix
 _MIN_ROWS_OF_WORD = 2  # a word of one row teaches nothing, and the model's readers would see it
 _SAMPLE = 500  # rows that show whether a column has free text
-_MAY_BE_PROSE = r"\pL\PL*\s\PL*\pL|[\p{Han}\p{Hiragana}\p{Katakana}]"
+_MAY_BE_PROSE = r"\S\s+\S|[^\x00-\x7f]"  # a quick test that rules out columns of numbers
 _WORD = re.compile(r"[\u3040-\u9fff]|(?<!\S)\S*[^\W\d]\S*")  # without the parts of codes such as AB-12-C
 _MIN_WORDS, _MIN_WORDS_IF_PERSONAL = 3, 10  # in an average text
 _PERSONAL = re.compile(r"name|address|mail|street|author")
@@ -33,7 +33,7 @@ def is_free_text(tables: Sequence[Table], name: str, options: Options) -> bool:
     first = tables[0]
     if name in map(first.find, options.texts):
         return True
-    if name in map(first.find, (*options.numbers, *options.categories)):
+    if name in map(first.find, (*options.numbers, *options.categories)) or name in first.unnamed | first.nominal:
         return False
     heads = [table.columns[name][: _SAMPLE // len(tables) + 1] for table in tables]
     if not any(pc.any(pc.match_substring_regex(texts(head), _MAY_BE_PROSE)).as_py() for head in heads):
