@@ -131,6 +131,20 @@ def test_users_own_test_rows_of_known_patients_get_a_warning(tmp_path):
     assert "warning" not in read(tmp_path, {"train.csv": csv(frame[:200]), "test.csv": csv(frame[200:])})[1]
 
 
+def test_users_own_test_rows_from_the_middle_of_a_log_get_a_warning(tmp_path):
+    frame = drift()
+    assert "test rows lie between" in read(tmp_path, {"train.csv": csv(frame[::2]), "test.csv": csv(frame[1::2])})[1]
+    assert "warning" not in read(tmp_path, {"train.csv": csv(frame[:400]), "test.csv": csv(frame[400:])})[1]
+    unrelated = ordinary(600).assign(age=frame["at"])
+    assert "warning" not in read(tmp_path, {"train.csv": csv(unrelated[::2]), "test.csv": csv(unrelated[1::2])})[1]
+
+
+def test_unnamed_groups_beside_a_time_get_a_warning(tmp_path):
+    frame = patients().rename(columns={"patient": "v1"})
+    frame.insert(0, "day", np.tile(pd.date_range("2024-01-01", periods=10), 30))
+    assert "Use --param group=v1, or time=day" in folds_of(tmp_path, frame)[1]
+
+
 def test_parameters_of_the_split_are_not_stored_with_the_model(tmp_path):
     found, _ = read(tmp_path, csv(drift()), time="at", task="regression", dates="ymd")
     assert found.rules["reading"]["parameters"] == {"dates": "ymd"}

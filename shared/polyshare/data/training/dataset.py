@@ -205,8 +205,6 @@ class Dataset:
         if tables is None or sum(map(len, tables.tables["train"])) != len(y):
             return splitting.without_table(self._options, len(y))
         split = tables.chooser.choose(used, x, y, classifies=classifies)
-        for name in tables.tables.keys() - {"train"}:
-            tables.chooser.check_held_out(name, tables.tables[name])
         numbers = pitfalls.number_columns(used, x)
         if y.dtype.kind != "U":
             numbers[tables.target.name] = y

@@ -89,11 +89,13 @@ def possible_groups(tables: Sequence[Table], name: str, rows: np.ndarray, option
     if not _repeat(groups, _MIN_UNNAMED_GROUPS):
         return None
     has_many_texts = not len(values) and np.sum(np.bincount(groups) > 1) > inference.MAX_CATEGORIES
-    return groups if inference.IDENTIFIER.fullmatch(name) or has_many_texts or _are_together(groups) else None
+    is_together = _are_together(groups[np.argsort(rows)])
+    return groups if inference.IDENTIFIER.fullmatch(name) or has_many_texts or is_together else None
 
 
 def times_of(tables: Sequence[Table], name: str, options: Options, order: str | None = None) -> np.ndarray:
     """The dates, times of day or numbers of a column, with NaN for gaps. Raises Unreadable."""
+    tables = [_only(table, name) for table in tables]
     heads = [table.head(_HEAD) for table in tables]
     if inference.has_dates(heads, name, options):
         order = order or inference.date_order(tables, [name], options)
@@ -123,9 +125,13 @@ def find_time(tables: Sequence[Table], names: Sequence[str], options: Options, o
     return found[max(found)] if found else None
 
 
+def _only(table: Table, name: str) -> Table:
+    """The table with only this column, under exactly this name. Raises Unreadable."""
+    return replace(table, columns={name: table.columns[table.need(name)]})
+
+
 def _first_numbers(table: Table, name: str, options: Options) -> np.ndarray:
-    head = replace(table, columns={name: table.columns[name]}).head(_HEAD)
-    values = numbers.read(head, name, options).values
+    values = numbers.read(_only(table, name).head(_HEAD), name, options).values
     return np.asarray(values[~np.isnan(values)])
 
 

@@ -7,11 +7,12 @@ then rows that are held out at random would get too high a score.
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping
 
 import numpy as np
 
 _SLICES, _SLICE_ROWS = 8, 500  # of a large table, these stretches of rows are examined
+_MIN_ROWS = 50  # fewer rows don't show that they are related
 _QUERIES = 500
 _MAX_FEATURES = 200
 _MIN_ADVANTAGE = 0.2  # as a share of the error of guessing
@@ -44,22 +45,32 @@ class Labels:
 
 
 class Neighbours:
-    """`columns` has the table's column for each feature of `x`. `rows` are the positions of the examined rows."""
+    """`columns` has the features of `x` to use, with their columns. `order` has the positions of the rows in time.
 
-    def __init__(self, x: np.ndarray, y: np.ndarray, columns: Sequence[str], *, classifies: bool) -> None:
-        self.rows = sample(len(y))
+    `rows` are the positions of the examined rows, in that order.
+    """
+
+    def __init__(
+        self, x: np.ndarray, y: np.ndarray, columns: Mapping[int, str], order: np.ndarray, *, classifies: bool
+    ) -> None:
+        self.rows = order[_sample(len(y))]
         self._labels = Labels(y[self.rows], classifies=classifies)
-        self._columns = np.array(columns[:_MAX_FEATURES])
-        self._x = np.zeros((len(self.rows), len(self._columns)), np.float32)
-        for at in range(len(self._columns)):
-            self._x[:, at] = ranks(x[self.rows, at])
+        features = list(columns)[:_MAX_FEATURES]
+        self._columns = np.array([columns[feature] for feature in features], str)
+        self._x = np.zeros((len(self.rows), len(features)), np.float32)
+        for at, feature in enumerate(features):
+            self._x[:, at] = ranks(x[self.rows, feature])
         self._queries = np.arange(len(self.rows))[:: math.ceil(len(self.rows) / _QUERIES)]
 
     def leak_in_groups(self, groups: np.ndarray, column: str) -> float:
         """The advantage of knowing rows of the same group, or 0 if there is no clear one. `groups` are of `rows`."""
         return self._advantage(groups[self._queries, None] == groups, self._columns != column)
 
-    def leak_in_order(self) -> float:
+    def follow_each_other(self) -> bool:
+        """Whether rows resemble those just before and after them."""
+        return bool(self._leak_in_order()) or self._look_like_a_log()
+
+    def _leak_in_order(self) -> float:
         """The advantage of knowing the rows just before and after a row, or 0 if there is no clear one."""
         reach = max(_MIN_NEARBY, len(self.rows) / _NEARBY)
         nearby = np.abs(self._queries[:, None] - np.arange(len(self.rows))) <= reach
@@ -68,7 +79,7 @@ class Neighbours:
             return 0.0
         return advantage
 
-    def look_like_a_log(self) -> bool:
+    def _look_like_a_log(self) -> bool:
         """Whether most features of a long table hardly change from row to row, although none of them is sorted."""
         x = self._x[:, np.ptp(self._x, axis=0) > 0]
         if len(x) < _MIN_LOG_ROWS or not x.size or self._labels.are_sorted():
@@ -80,7 +91,7 @@ class Neighbours:
 
     def _advantage(self, related: np.ndarray, features: np.ndarray) -> float:
         x = self._x[:, features]
-        if not x.size or not self._labels.error_of_guessing:
+        if len(x) < _MIN_ROWS or not x.size or not self._labels.error_of_guessing:
             return 0.0
         distances = np.sum(x**2, axis=1) - 2 * x[self._queries] @ x.T
         distances += np.random.default_rng(0).random(len(x), np.float32) * 1e-4  # ties must not favour early rows
@@ -95,7 +106,7 @@ class Neighbours:
         return advantage if is_clear else 0.0
 
 
-def sample(count: int) -> np.ndarray:
+def _sample(count: int) -> np.ndarray:
     """The positions of all rows of a small table, or of some stretches of a large one."""
     if count <= _SLICES * _SLICE_ROWS:
         return np.arange(count)

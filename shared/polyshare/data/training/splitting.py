@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 import numpy as np
@@ -12,12 +12,11 @@ from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import keys
-from polyshare.data.training.folds import Key, Split
+from polyshare.data.training.folds import Key, Split, latest
 from polyshare.data.training.neighbours import Neighbours
 
 _STATED = "as the parameter says"
 _BLOCKS = 10
-_MIN_ROWS = 50  # fewer rows don't show that they are related
 _MAX_COLUMNS, _MAX_CANDIDATES = 200, 10  # that are examined as groups
 
 
@@ -33,52 +32,99 @@ def without_table(options: Options, rows: int) -> Split:
 
 
 class Chooser:
-    """Chooses for the training `tables`, of which `names` are all columns but the target. Raises Unreadable.
+    """Chooses from the `tables` by split, of which `names` are all columns but the target. Raises Unreadable.
 
     `group` is the column of groups, if a parameter or its name shows it. It is known before the features are made.
     """
 
-    def __init__(self, tables: Sequence[Table], names: Sequence[str], options: Options, report: Report) -> None:
-        self._tables, self._names, self._options, self._report = tables, names, options, report
+    def __init__(
+        self, tables: Mapping[str, Sequence[Table]], names: Sequence[str], options: Options, report: Report
+    ) -> None:
+        self._tables, self._names, self._options, self._report = tables["train"], names, options, report
+        self._held_out = {split: found for split, found in tables.items() if split != "train"}
         self._is_stated = bool(options.time or options.group or options.split)
-        self.group = tables[0].need(options.group) if options.group else None
+        self.group = self._tables[0].need(options.group) if options.group else None
         if not self._is_stated:
-            self.group = keys.find_groups(tables, names, options)
+            self.group = keys.find_groups(self._tables, names, options)
 
     def choose(self, encoding: Encoding, x: np.ndarray, y: np.ndarray, *, classifies: bool) -> Split:
         """`x` has the first features of `encoding`."""
         if self._options.split:
             return without_table(self._options, len(y))
         orders = {one["column"]: one["order"] for one in encoding if "order" in one}
-        if self._is_stated:
-            return Split(_STATED, self._stated_time(orders), self._groups())
+        # The many waves of a date would outweigh the other features.
+        columns = {at: one["column"] for at, one in enumerate(encoding[: x.shape[1]]) if "wave" not in one}
         others = [name for name in self._names if name != self.group]
-        time = keys.find_time(self._tables, others, self._options, orders)
+        if self._is_stated:
+            time = self._stated_time(orders)
+        else:
+            time = keys.find_time(self._tables, others, self._options, orders)
+        order = np.argsort(time.values, kind="stable") if time else np.arange(len(y))
+        neighbours = Neighbours(x, y, columns, order, classifies=classifies)
+        for split, tables in self._held_out.items():
+            with suppress(Unreadable):  # they need not have the columns
+                self._check_groups_of(split, tables)
+                if time and time.column:
+                    own = keys.times_of(tables, time.column, self._options, orders.get(time.column))
+                    self._check_times_of(split, own, time, neighbours)
+        if self._is_stated:
+            return Split(_STATED, time, self._groups())
+        return self._unstated(time, neighbours)
+
+    def _unstated(self, time: Key | None, neighbours: Neighbours) -> Split:
         if time and self.group:
             return self._both(time)
         if self.group:
-            return Split(
-                "that column identifies who or what was recorded (--param split=random)", groups=self._groups()
-            )
+            return Split("that column tells who or what was recorded (--param split=random)", groups=self._groups())
+        resembling = self._resembling_groups(neighbours)
         if time:
+            if resembling:
+                self._check_known_groups(time, resembling)
             return Split("that column tells the time (--param split=random)", time=time)
-        columns = [one["column"] for one in encoding[: x.shape[1]]]
-        if len(y) >= _MIN_ROWS and (found := self._by_resemblance(Neighbours(x, y, columns, classifies=classifies))):
-            return found
+        if resembling:
+            name = resembling.column
+            self._report.warn(
+                f"rows with the same {name!r} resemble each other, so a random split would score too high. Confirm "
+                f"with --param group={name}, or use split=random if the model will meet only the same ones"
+            )
+            return Split("its rows resemble each other", groups=resembling)
+        if neighbours.follow_each_other():
+            self._report.warn(
+                "rows that follow each other resemble each other, so a random split would score too high, and this one "
+                "still may. Use --param time=COLUMN or split=order for rows in time, group=COLUMN, or split=random"
+            )
+            return Split("neighbouring rows resemble each other", groups=_blocks(sum(map(len, self._tables))))
         return Split("no column tells a time or a group (--param time=COLUMN, group=COLUMN)")
 
-    def check_held_out(self, split: str, tables: Sequence[Table]) -> None:
+    def _check_groups_of(self, split: str, tables: Sequence[Table]) -> None:
         """Warn if the user's own validation or test rows share their groups with the training rows."""
         if self.group is None:
             return
-        with suppress(Unreadable):  # they need not have the column
-            groups = keys.groups_of(keys.column([*self._tables, *tables], self.group), self._options)
-            trained, held_out = np.split(groups, [sum(map(len, self._tables))])
-            if shared := int(np.isin(held_out, trained).sum()):
-                self._report.warn(
-                    f"{shared:,} of {len(held_out):,} {split} rows share their {self.group!r} with training rows, so "
-                    f"the score may be too high for a new one. Without {split} files, whole groups are held out"
-                )
+        groups = keys.groups_of(keys.column([*self._tables, *tables], self.group), self._options)
+        trained, held_out = np.split(groups, [sum(map(len, self._tables))])
+        if shared := int(np.isin(held_out, trained).sum()):
+            self._report.warn(
+                f"{shared:,} of {len(held_out):,} {split} rows share their {self.group!r} with training rows, so "
+                f"the score may be too high for a new one. Without {split} files, whole groups are held out"
+            )
+
+    def _check_times_of(self, split: str, own: np.ndarray, time: Key, neighbours: Neighbours) -> None:
+        """Warn if the user's own validation or test rows lie between training rows that resemble their neighbours."""
+        between = int(np.sum((own > np.nanmin(time.values)) & (own < np.nanmax(time.values))))
+        if between > len(own) / 2 and neighbours.follow_each_other():
+            self._report.warn(
+                f"{between:,} of {len(own):,} {split} rows lie between training rows by {time.column!r}, so the score "
+                f"may be too high for later rows. Without {split} files, the latest rows are held out"
+            )
+
+    def _check_known_groups(self, time: Key, groups: Key) -> None:
+        """Warn if most of the latest rows belong to groups that the model has learnt."""
+        late = latest(time.values)
+        if np.isin(groups.values[late], groups.values[~late]).mean() > 1 / 2:
+            self._report.warn(
+                f"rows with the same {groups.column!r} resemble each other, so the score may be too high for a new "
+                f"one. Use --param group={groups.column}, or time={time.column} if the model will meet the same ones"
+            )
 
     def _groups(self) -> Key | None:
         if self.group is None:
@@ -108,33 +154,17 @@ class Chooser:
         )
         return Split("these columns tell the time and the group", time, self._groups())
 
-    def _by_resemblance(self, neighbours: Neighbours) -> Split | None:
-        """A split that keeps together the rows that give away each other's labels, if there are such rows."""
-        leaks = {name: neighbours.leak_in_groups(groups, name) for name, groups in self._candidates(neighbours.rows)}
-        if any(leaks.values()):
-            name = max(leaks, key=lambda one: leaks[one])
-            self._report.warn(
-                f"rows with the same {name!r} resemble each other, so a random split would score too high. Confirm "
-                f"with --param group={name}, or use split=random if the model will meet only the same ones"
-            )
-            groups = keys.groups_of(keys.column(self._tables, name), self._options)
-            return Split("its rows resemble each other", groups=Key(groups, name))
-        if neighbours.leak_in_order() or neighbours.look_like_a_log():
-            self._report.warn(
-                "rows that follow each other resemble each other, so a random split would score too high, and this one "
-                "still may. Use --param time=COLUMN or split=order for rows in time, group=COLUMN, or split=random"
-            )
-            return Split("neighbouring rows resemble each other", groups=_blocks(sum(map(len, self._tables))))
-        return None
-
-    def _candidates(self, rows: np.ndarray) -> list[tuple[str, np.ndarray]]:
-        """The columns that could be groups, with their values in these rows."""
-        found = []
+    def _resembling_groups(self, neighbours: Neighbours) -> Key | None:
+        """The column whose groups of rows give away each other's labels most, if there is one."""
+        leaks: dict[str, float] = {}
         for name in self._names[:_MAX_COLUMNS]:
-            groups = keys.possible_groups(self._tables, name, rows, self._options)
-            if groups is not None:
-                found.append((name, groups))
-        return found[:_MAX_CANDIDATES]
+            groups = keys.possible_groups(self._tables, name, neighbours.rows, self._options)
+            if groups is not None and len(leaks) < _MAX_CANDIDATES:
+                leaks[name] = neighbours.leak_in_groups(groups, name)
+        if not any(leaks.values()):
+            return None
+        name = max(leaks, key=lambda one: leaks[one])
+        return Key(keys.groups_of(keys.column(self._tables, name), self._options), name)
 
 
 def _blocks(rows: int) -> Key:

@@ -80,7 +80,7 @@ class Tables:
             for table in tables:
                 self._add(split, self._with_training_names(table))
 
-        self.chooser = Chooser(self.tables["train"], [one for one in self.columns if one != name], self.options, report)
+        self.chooser = Chooser(self.tables, [one for one in self.columns if one != name], self.options, report)
         self._features = self._without_group([one for one in usable if one != name])
 
     def encode(self, *, fill: bool, like: Encoding | None, sparse: bool) -> Features:
