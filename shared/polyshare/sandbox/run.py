@@ -93,6 +93,7 @@ class Run:
     log: Path = Path("run.log")
     cores: frozenset[int] = frozenset()  # CPU cores that it can use; empty: all
     devices: tuple[Path, ...] = ()  # device files or folders, in addition to the harmless ones in /dev
+    grace_seconds: float = 0  # between SIGTERM and the kill, when it is cancelled or its time is up
 
 
 @dataclass(frozen=True, slots=True)

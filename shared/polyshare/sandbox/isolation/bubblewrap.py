@@ -203,7 +203,7 @@ class Bubblewrap:
             except ProcessLookupError:
                 process.kill()
 
-        return Watched(process, readable_end, first, kill, folders)
+        return Watched(process, readable_end, first, kill, folders, run.grace_seconds)
 
     def _arguments(
         self, run: Run, mounts: tuple[Mount, ...], uid: int, pass_on: Callable[[bytes], str]

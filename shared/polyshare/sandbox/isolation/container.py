@@ -195,7 +195,10 @@ class Container:
                 if process.poll() is None and _call(self.engine, "kill", name).returncode:
                     process.kill()
 
-            watched = Watched(process, readable_end, first, kill, writable)
+            def terminate(_handlers: list[int]) -> None:  # only the engine knows on which machine they run
+                _call(self.engine, "kill", "--signal", "TERM", name)
+
+            watched = Watched(process, readable_end, first, kill, writable, run.grace_seconds, terminate)
             finished = supervise(watched, run.limits, run.log, cancelled=cancelled, on_log=on_log)
             if finished.status == "failed" and finished.exit_code in _NOT_STARTED and run.environment.image:
                 return replace(finished, reason=f"{finished.reason}. {NO_PROGRAM}")

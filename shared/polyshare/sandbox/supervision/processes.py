@@ -7,11 +7,14 @@ import itertools
 import os
 import signal
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 _HERTZ = os.sysconf("SC_CLK_TCK")
 _MAX_LINES = 100_000  # of a process's smaps: a hostile one has a million
+_CAUGHT_SIGNALS = 31  # the index of sigcatch in `_stat`
+_SIGTERM_BIT = 1 << (signal.SIGTERM - 1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +73,34 @@ class Sampler:
         memory = sum(int(row[21]) for row in rows) * _PAGE
         ticks = sum(int(field) for row in rows for field in row[11:15])  # utime, stime, cutime, cstime
         return Sample(tuple(members), sum(int(row[17]) for row in rows), memory, ticks / _HERTZ, memory)
+
+
+def sigterm_handlers(first: int | None) -> list[int]:
+    """The outermost processes of a job that handle SIGTERM.
+
+    The signal would end the others at once: a shell script with everything that it started, or a program's workers.
+    """
+    if first is None:
+        return []
+    table = {pid: fields for pid in Sampler().sample(first).pids if (fields := _stat(pid))}
+    children: dict[int, list[int]] = {}
+    for pid, fields in table.items():
+        children.setdefault(int(fields[1]), []).append(pid)
+    found = []
+    ahead = [first] if first in table else []
+    for pid in ahead:  # which grows
+        if int(table[pid][_CAUGHT_SIGNALS]) & _SIGTERM_BIT:
+            found.append(pid)
+        else:
+            ahead += children.pop(pid, ())
+    return found
+
+
+def terminate(pids: Iterable[int]) -> None:
+    """Send SIGTERM to those of these processes that still run."""
+    for pid in pids:
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
 
 
 def shared_memory(first: int | None, pids: Iterable[int] = ()) -> int:

@@ -23,10 +23,10 @@ from polyshare.sandbox.run import Finished, Verdict
 from polyshare.sandbox.supervision import scratch
 from polyshare.sandbox.supervision.log import Log, enlarge_pipe
 from polyshare.sandbox.supervision.pace import Pace
-from polyshare.sandbox.supervision.processes import Sample, Sampler, shared_memory
+from polyshare.sandbox.supervision.processes import Sample, Sampler, shared_memory, sigterm_handlers, terminate
 
 _TICK = 0.1  # seconds between cheap checks; see Pace for the others
-_GRACE = 20.0  # seconds for killing all processes
+_KILL_SECONDS = 20.0  # for killing all processes
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +38,8 @@ class Watched:
     first: Callable[[], int | None]  # host's PID of the first process of its namespace; None before it starts
     kill: Callable[[], None]
     folders: tuple[Path, ...]  # all folders that it can write to
+    grace_seconds: float = 0  # see Run
+    terminate: Callable[[list[int]], None] = terminate  # sends SIGTERM; it gets the processes that handle it
 
 
 def supervise(
@@ -46,6 +48,7 @@ def supervise(
     """Wait for a job and enforce its limits; returns when all its processes have ended."""
     started = time.monotonic()
     verdict: Verdict | None = None
+    interruption = _Interruption(watched, limits, cancelled)
     killed_at = next_tail = 0.0
     enlarge_pipe(watched.output)
     with Log(log, limits.log_bytes) as kept, ThreadPoolExecutor(1) as pool:
@@ -54,7 +57,7 @@ def supervise(
             now = time.monotonic() - started
             kept.read(watched.output, min(_TICK, max(0.01, now / 2)), keep=verdict is None)
             if verdict is None:
-                verdict = _interruption(limits, now, cancelled) or usage.check()
+                verdict = interruption.check(now) or usage.check()
                 killed_at = now
                 if now >= next_tail and kept.news:
                     on_log(kept.tail())
@@ -67,6 +70,7 @@ def supervise(
             on_log(kept.tail())
         seconds = time.monotonic() - started
         code = watched.process.returncode
+        verdict = interruption.verdict or verdict  # also if it ended in order: its work is unfinished
         status, reason, raisable = verdict or usage.disk.check() or _exit_verdict(code, kept.last_line())
     seen = usage.processes.seen
     return Finished(status, reason, code, seconds, seen.cpu_seconds, seen.peak, raisable)
@@ -74,9 +78,9 @@ def supervise(
 
 def _kill(watched: Watched, *, waited: float) -> None:
     watched.kill()
-    if waited > _GRACE:
+    if waited > _KILL_SECONDS:
         raise Unavailable(
-            f"a job (PID {watched.process.pid}) did not die within {_GRACE:.0f} s of being killed: "
+            f"a job (PID {watched.process.pid}) did not die within {_KILL_SECONDS:.0f} s of being killed: "
             "it may hang in the kernel; look at the machine's log"
         )
 
@@ -113,12 +117,36 @@ class _Usage:
         return counted.result()
 
 
-def _interruption(limits: Limits, now: float, cancelled: Callable[[], bool]) -> Verdict | None:
-    if cancelled():
-        return Verdict("cancelled", "it was cancelled")
-    if now > limits.wall_seconds:
-        return Verdict("time", f"it ran longer than its limit of {limits.wall_seconds:.0f} s")
-    return None
+class _Interruption:
+    """Ends a job that is cancelled or out of time. If it handles SIGTERM, it first gets that signal and its grace."""
+
+    def __init__(self, watched: Watched, limits: Limits, cancelled: Callable[[], bool]) -> None:
+        self._watched, self._limits, self._cancelled = watched, limits, cancelled
+        self._kill_at = 0.0
+        self.verdict: Verdict | None = None
+
+    def check(self, now: float) -> Verdict | None:
+        """The verdict, once the job must be killed. `now` is in seconds since its start."""
+        if self.verdict is None:
+            self.verdict = self._reason(now)
+            if self.verdict is not None:
+                self._kill_at = now + self._warn()
+        return self.verdict if now >= self._kill_at else None
+
+    def _reason(self, now: float) -> Verdict | None:
+        if self._cancelled():
+            return Verdict("cancelled", "it was cancelled")
+        if now > self._limits.wall_seconds:
+            return Verdict("time", f"it ran longer than its limit of {self._limits.wall_seconds:.0f} s")
+        return None
+
+    def _warn(self) -> float:
+        """Send SIGTERM. Returns the seconds that the job has left."""
+        watched = self._watched
+        if watched.grace_seconds and (handlers := sigterm_handlers(watched.first())):
+            watched.terminate(handlers)
+            return watched.grace_seconds
+        return 0
 
 
 class _Processes:
