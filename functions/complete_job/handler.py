@@ -5,6 +5,7 @@ from functools import partial
 from polyshare import api
 from polyshare.operations.jobs import requests as jobs
 from polyshare.operations.jobs.results import complete as accept
+from polyshare.operations.jobs.results import keep_checkpoints
 from polyshare.web.function import ApiFunction
 from polyshare.web.route import Answer, Call, Route
 
@@ -21,13 +22,19 @@ def inputs(call: Call) -> Answer:
 
 def progress(call: Call) -> Answer:
     """Report the job's stage and the end of its log."""
-    jobs.progress(call.ports, call.path["job"], call.token, call.body)
-    return Answer(204)
+    must_stop = jobs.progress(call.ports, call.path["job"], call.token, call.body)
+    return Answer(200, api.StopJob()) if must_stop else Answer(204)
 
 
 def outputs(call: Call) -> Answer:
     """Presigned PUT URLs for the parts of the job's outputs."""
     return Answer(200, api.UploadUrls(jobs.sign_outputs(call.ports.for_jobs, call.path["job"], call.token, call.body)))
+
+
+def checkpoints(call: Call) -> Answer:
+    """Keep the uploaded checkpoints of a lost attempt for the next one."""
+    keep_checkpoints(call.ports, call.path["job"], call.token, call.body)
+    return Answer(204)
 
 
 def complete(call: Call) -> Answer:
@@ -49,8 +56,9 @@ function = ApiFunction(
     [
         _Step("/{job}/start", start, {200: api.JobDocument}, body=api.StartJob),
         _Step("/{job}/inputs", inputs, {200: api.InputUrls}, body=api.AskInputUrls),
-        _Step("/{job}/progress", progress, {204: None}, body=api.JobProgress),
+        _Step("/{job}/progress", progress, {200: api.StopJob, 204: None}, body=api.JobProgress),
         _Step("/{job}/outputs", outputs, {200: api.UploadUrls}, body=api.AskOutputUrls),
+        _Step("/{job}/checkpoints", checkpoints, {204: None}, body=api.KeepCheckpoints),
         _Step("/{job}/complete", complete, {204: None}, body=api.CompleteJob),
     ],
 )

@@ -1,5 +1,6 @@
 """govern: cancelling, sharing, visibility, aliases, revocation, erasure, pruning, attestations, and the audit log."""
 
+import time
 from typing import Annotated
 
 from polyshare import api
@@ -11,6 +12,9 @@ from polyshare.operations.jobs import cancel as cancelling
 from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
+
+_STOP_SECONDS = 25.0  # less than the longest long poll, which proxies and clients allow
+_POLL_SECONDS = 0.2
 
 
 class AuditQuery(Query, frozen=True):
@@ -55,8 +59,12 @@ def remove_alias(call: Call) -> Answer:
 
 
 def cancel(call: Call) -> Answer:
-    """Cancel the asset's upload or job."""
-    return Answer(200, api.Governed(cancelling.cancel(call.ports, call.caller, call.path["ref"])))
+    """Cancel the asset's upload or job. The answer waits up to 25 seconds for a training to save its work."""
+    asset = cancelling.cancel(call.ports, call.caller, call.path["ref"])
+    until = time.monotonic() + _STOP_SECONDS
+    while cancelling.is_stopping(call.ports, asset) and time.monotonic() < until and not call.ports.ending():
+        time.sleep(_POLL_SECONDS)
+    return Answer(200, api.Governed(asset))
 
 
 def impact(call: Call) -> Answer:

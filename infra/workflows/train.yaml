@@ -1,5 +1,6 @@
 # A training: place → fetch → run, with follow beside it → publish. Argo's own pods must reach the API server, so the run is a
 # plain Job, which fetch describes (jobs/argo/pod.py). follow reports its progress and enforces its time limit.
+# publish also runs after the cluster has ended the run: it then uploads the checkpoints for the next attempt.
 apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata: {name: polyshare-train}

@@ -101,7 +101,7 @@ def test_cancelled_training_ends_within_seconds(stack: Machine, dataset: str, co
     begun = time.monotonic()
     stack.polyshare("cancel", model)
     status = stack.json("status", model, expect=1)
-    assert (status["state"], status["reason"]) == ("failed", "cancelled by me")
+    assert (status["state"], status["reason"].partition(". ")[0]) == ("failed", "cancelled by me")
     other = stack.json(*command)["id"]
     assert stack.json("status", other, "--follow")["state"] == "trained"
     assert time.monotonic() - begun < 30
@@ -136,3 +136,55 @@ for step, data in (2, b"same"), (10, os.urandom(9)), (9, os.urandom(9)):
     found = stack.json("reproduce", other, expect=1)["found"]
     assert (found["outcome"], found["first_checkpoint"]) == ("MISMATCH", "checkpoint-9")
     assert "not a trained model" in stack.polyshare("reproduce", dataset, expect=1).stderr
+
+
+COUNTER = """
+import argparse, pathlib, signal, sys, time
+parser = argparse.ArgumentParser()
+parser.add_argument("--wait", type=int)
+state = pathlib.Path("/opt/ml/checkpoints/count")
+count = int(state.read_text()) + 1 if state.exists() else 1
+signal.signal(signal.SIGTERM, lambda *_: (state.write_text(str(count)), sys.exit(0)))
+print("count", count)
+pathlib.Path("/opt/ml/model/count").write_text(str(count))
+time.sleep(parser.parse_args().wait)
+"""
+
+
+def test_a_cancelled_training_is_fetched_tried_resumed_and_reproduced(stack, dataset, tmp_path):
+    (tmp_path / "train.py").write_text(COUNTER)
+    with stack.client() as client:
+        options = {"dataset": dataset, "image": "uv:sklearn", "source": tmp_path / "train.py", "translate": False}
+        first = client.add_model(**options, name="counter", parameters={"wait": 600}).id
+        wait_until(lambda: "count 1" in client.status(first).log_tail, 60)
+        client.cancel(first)
+        assert f"--resume {first}" in client.status(first).reason
+        list(client.follow(first))
+        client.fetch(first, tmp_path / "report", part="report")
+        assert (tmp_path / "report/saved/checkpoints/count").read_text() == "1"
+        assert client.log(first).endswith("count 1\n")
+
+        resume = ("model", "add", "--resume", first, "--param", "wait=0", "--no-translate")
+        tried = stack.polyshare(*resume, "--trial", "-o", str(tmp_path / "trial"))
+        assert "python train.py --wait 0\ncount 2\n" in tried.stderr
+        assert (tmp_path / "trial/model/count").read_text() == "2"
+
+        second = stack.json(*resume)
+        assert second["version"] == 2, "the trial registered nothing"
+        list(client.follow(second["id"]))
+        client.fetch(second["id"], tmp_path / "model")
+    assert (tmp_path / "model/count").read_text() == "2"
+    assert "resumed from: model local/counter@1" in stack.polyshare("lineage", second["id"]).stdout
+    assert "VERIFIED" in stack.polyshare("verify", str(tmp_path / "model")).stdout
+    assert stack.json("reproduce", second["id"])["found"]["outcome"] == "MATCH"
+
+
+def test_a_failed_trial_leaves_its_files_and_no_asset(stack, dataset, tmp_path):
+    (tmp_path / "train.py").write_text("open('/opt/ml/output/data/plot', 'w').write('1')\nraise SystemExit('too late')")
+    command = ("model", "add", "--trial", "--dataset", dataset, "--image", "uv:sklearn", "--name", "only-tried")
+    command += ("--source", str(tmp_path / "train.py"), "-o", str(tmp_path / "out"))
+    assert "too late" in stack.json(*command, expect=1)["reason"]
+    assert (tmp_path / "out/output/plot").read_text() == "1"
+    assert "not an empty folder" in stack.polyshare(*command, expect=1).stderr
+    with stack.client() as client:
+        assert not client.list(name="only-tried").assets

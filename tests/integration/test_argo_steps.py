@@ -17,6 +17,7 @@ import yaml
 
 import polyshare.jobs.argo.follow as following
 from polyshare.domain.job import Job
+from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.entrypoint import Step
@@ -220,7 +221,8 @@ def test_run_has_no_network_no_privileges_and_only_its_folders(kube: Kube, platf
         assert {"cpu", "memory", "ephemeral-storage"} <= container["resources"]["limits"].keys()
     paths = [mount.get("subPath") for mount in workflow.container()["volumeMounts"]]
     assert sorted(path for path in paths if path) == [
-        "work/input/config", "work/input/data/test", "work/input/data/train", "work/model", "work/output"
+        "work/checkpoints", "work/input/config", "work/input/data/test", "work/input/data/train", "work/model",
+        "work/output",
     ]  # fmt: skip
     assert "secret" not in json.dumps(manifest), "the run has neither the token nor a volume with it"
     assert workflow.container()["args"] == ["train"]
@@ -303,6 +305,7 @@ def test_the_reason_of_a_failed_run(
     [
         {**ended(137), "reason": "Evicted", "message": "The node was low on resource: memory."},
         {**ended(143), **condition("DisruptionTarget", "True", "The node was low on")},
+        {**ended(0), **condition("DisruptionTarget", "True", "The node was low on")},  # it handled SIGTERM
         {"phase": "Running", **condition("DisruptionTarget", "True", "The node was low on")},
     ],
 )  # fmt: skip
@@ -440,6 +443,74 @@ def test_the_kubelet_ends_a_run_at_its_time_limit_and_keeps_its_log(kube: Kube, 
     assert watch(kube, tmp_path, patience=30, log=log).finished.status == "time"
     assert set(log) == {"still here\n"}
     timer.join()
+
+
+def running() -> dict[str, Any]:
+    state = {"running": {"startedAt": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())}}
+    return {"phase": "Running", "containerStatuses": [{"name": "run", "image": "i", "state": state}]}
+
+
+def follow_and_publish(workflow):
+    assert workflow.step().follow(LIMITS)
+    workflow.step().publish(Outcome.from_json(json.loads((workflow.folder / "outcome.json").read_text())))
+
+
+def test_a_cancelled_run_gets_its_grace_and_keeps_its_work(kube, platform, tmp_path):
+    job = job_of(platform)
+    workflow = Workflow(kube, job, tmp_path)
+    assert workflow.step().fetch()
+    assert workflow.manifest()["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == 30
+    run(kube, running())
+    (pod,) = kube.of("pods")
+    platform.stopping.add(job.id)
+
+    def end_in_order():
+        wait_until(lambda: pod.get("spec") == {"activeDeadlineSeconds": 1})
+        pod["status"] |= {"phase": "Failed", "reason": "DeadlineExceeded"}
+        time.sleep(1.5)
+        (tmp_path / "claim/work/model/last.ckpt").write_bytes(b"9")
+        pod["status"] = ended(0)
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(end_in_order)
+        follow_and_publish(workflow)
+    assert platform.completions[job.id]["reason"] == "the training failed: it was cancelled"
+    assert (platform.result(job), platform.saved(job)) == ({}, {"saved/model/last.ckpt": b"9"})
+
+
+def test_the_next_attempt_resumes_from_the_checkpoints_of_an_evicted_run(kube, platform, tmp_path):
+    job = job_of(platform)
+    workflow = Workflow(kube, job, tmp_path)
+    assert workflow.step().fetch()
+    run(kube, {**running(), **condition("DisruptionTarget", "True", "drained")})
+
+    def save_on_sigterm():
+        (tmp_path / "claim/work/checkpoints/step").write_bytes(b"7")
+        del kube.objects["pods", "w-1-run-x"]
+
+    threading.Timer(0.5, save_on_sigterm).start()
+    with pytest.raises(Disrupted, match="drained"):
+        follow_and_publish(workflow)
+    assert job.id not in platform.completions
+    kept = platform.contents(job, platform.checkpoints[job.id])
+    assert kept == {"saved/checkpoints/step": b"7"}
+
+    second, folder = (
+        platform.add("train", {RESUMED: kept}, environment=IMAGE, resumed_from=LOST_ATTEMPT),
+        tmp_path / "2",
+    )
+    folder.mkdir()
+    workflow = Workflow(kube, second, folder)
+    assert workflow.step().fetch()
+    (mount,) = (one for one in workflow.container()["volumeMounts"] if one["mountPath"] == "/opt/ml/checkpoints")
+    assert (folder / "claim" / mount["subPath"] / "step").read_bytes() == b"7"
+    assert not mount["readOnly"]
+    (folder / "claim/work/model/m").write_bytes(b"model")
+    run(kube, ended(0))
+    follow_and_publish(workflow)
+    completion = platform.completions[second.id]
+    assert completion["metadata"]["resumed_from"] == LOST_ATTEMPT
+    assert completion["run"]["predicate"]["buildDefinition"]["internalParameters"]["resumedFrom"] == LOST_ATTEMPT
 
 
 def test_run_fails_if_the_network_stays_open(kube: Kube, tmp_path: Path) -> None:

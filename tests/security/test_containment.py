@@ -36,8 +36,8 @@ HOSTILE = {
         "processes and threads; the limit",
     ),
     "memory": ("b = []\nwhile True: b.append(bytearray(16 << 20))", "of memory; the limit is 1.0 GiB"),
-    "100 GB of output": (
-        "for i in range(100):\n    with open(f'/opt/ml/model/{i}', 'wb') as f:\n"
+    "100 GB of output": (  # not in a folder that is kept: the test's platform has its objects in memory
+        "for i in range(100):\n    with open(f'/tmp/{i}', 'wb') as f:\n"
         "        for _ in range(64): f.write(bytes(1 << 24))",
         "it wrote more than its limit",
     ),
@@ -51,14 +51,10 @@ HOSTILE = {
     ),
     "prints without end": ("while True: print('x' * 10_000)", "longer than its limit"),
     "network": ("import socket; socket.create_connection(('192.0.2.1', 80), 5)", "unreachable"),
-    "hard link": (
-        "import os; open('/opt/ml/model/a', 'w').close(); os.link('/opt/ml/model/a', '/opt/ml/model/b')",
-        "hard links",
-    ),
     "FIFO": ("import os; os.mkfifo('/opt/ml/model/pipe')", "'pipe' can't be published: it is a FIFO"),
     "symbolic link": (
         "import os; os.symlink('/etc/passwd', '/opt/ml/model/p')",
-        "'p' can't be published: it is a symbolic link",
+        "links left out: 'p'",
     ),
 }
 STEADY = ("100 GB of output", "never ends, on all cores", "memory")

@@ -136,6 +136,7 @@ complete_job POST /{job}/start
 complete_job POST /{job}/inputs
 complete_job POST /{job}/progress
 complete_job POST /{job}/outputs
+complete_job POST /{job}/checkpoints
 complete_job POST /{job}/complete
 query_status GET /
 # Totals for publishers: see tests/unit/operations/storage/test_usage.py.

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from io import BytesIO
 from typing import Any
+from urllib.parse import unquote
 
 from polyshare.domain.assets import Action
 from polyshare.domain.hashing import part_count
@@ -32,6 +33,9 @@ class Platform:
     encodings: dict[str, str] = field(default_factory=dict)  # headers that objects were stored with
     completions: dict[str, dict[str, Any]] = field(default_factory=dict)
     reports: dict[str, list[tuple[str, str]]] = field(default_factory=dict)
+    stopping: set[str] = field(default_factory=set)
+    checkpoints: dict[str, list[dict[str, Any]]] = field(default_factory=dict)  # of lost attempts
+    uploaded: dict[tuple[str, str], str] = field(default_factory=dict)  # keys by job and SHA-256
     cancelled: set[str] = field(default_factory=set)
     down: int = 0  # number of requests still to be answered as by `outage`
     outage: tuple[int, bytes] = (503, b'{"detail": "down"}')
@@ -69,13 +73,17 @@ class Platform:
         return Job(name, attempt, action, self.url + "/complete_job", "secret-" + name, time.time() + 600)
 
     def result(self, job: Job) -> dict[str, bytes]:
-        """The published files of a completed job, looked up by digest."""
+        """The published files of a completed job."""
+        return self.contents(job, self.completions[job.id]["files"])
+
+    def saved(self, job: Job) -> dict[str, bytes]:
+        """The files in the report of a completed job, without its log."""
+        return self.contents(job, [item for item in self.completions[job.id]["report"] if item["path"] != "run.log"])
+
+    def contents(self, job: Job, listed: list[dict[str, Any]]) -> dict[str, bytes]:
         files = {}
-        for item in self.completions[job.id]["files"]:
-            pieces = [
-                self.objects[f"out/{job.id}/{item['path']}/{part}"] for part in range(1, part_count(item["size"]) + 1)
-            ]
-            files[item["path"]] = b"".join(pieces)
+        for item in listed:
+            files[item["path"]] = b"".join(self.objects[key] for key in self._keys(job.id, item))
             assert entry_of(item["path"], files[item["path"]]).to_json() == item
         return files
 
@@ -97,9 +105,8 @@ class Platform:
             if before is not None:
                 return (204, None) if before == body else (403, {"detail": "completed with a different result"})
             for item in body["files"]:
-                for part in range(1, part_count(item["size"]) + 1):
-                    if f"out/{job}/{item['path']}/{part}" not in self.objects:
-                        return 400, {"detail": f"{item['path']} is not there"}
+                if any(key not in self.objects for key in self._keys(job, item)):
+                    return 400, {"detail": f"{item['path']} is not there"}
             self.completions[job] = body
             return 204, None
         if (
@@ -110,17 +117,26 @@ class Platform:
             return 409, {"detail": "fenced"}
         if what == "start":
             return 200, document
+        if what == "checkpoints":
+            self.checkpoints[job] = body["files"]
+            return 204, None
         if what == "progress":
             self.reports.setdefault(job, []).append((body["stage"], body["log_tail"]))
-            return 204, None
+            return (200, {"stop": True}) if job in self.stopping else (204, None)
         if what == "inputs":
             keys = [f"in/{job}/{item['channel']}/{item['path']}" for item in body["files"]]
             return 200, {"urls": [{"url": f"{self.url}/{key}", "headers": self._match(key)} for key in keys]}
         urls = []
         for part in body["parts"]:
-            url = f"{self.url}/out/{job}/{part['path']}/{part['part']}"
-            urls.append({"url": url, "headers": {"x-amz-checksum-sha256": part["sha256"]}})
+            key = self.uploaded[job, part["sha256"]] = f"out/{job}/{part['path']}/{part['part']}"
+            urls.append({"url": f"{self.url}/{key}", "headers": {"x-amz-checksum-sha256": part["sha256"]}})
         return 200, {"urls": urls}
+
+    def _keys(self, job: str, item: Mapping[str, Any]) -> list[str]:
+        """The keys of a file's parts. As in the registry, equal files of one part share a key."""
+        if part_count(item["size"]) == 1:
+            return [self.uploaded.get((job, item["digest"].removeprefix("sha256:")), "")]
+        return [f"out/{job}/{item['path']}/{part}" for part in range(1, part_count(item["size"]) + 1)]
 
     def _match(self, key: str) -> dict[str, str]:
         return {"If-Match": self.etags[key]} if key in self.etags else {}
@@ -143,7 +159,7 @@ def serving() -> Iterator[Platform]:
             return self._answer(status, b"" if answer is None else json.dumps(answer).encode())
 
         def do_GET(self) -> None:
-            key = self.path[1:]
+            key = unquote(self.path[1:])
             data = platform.objects.get(key)
             if data is None:
                 return self._answer(404, b"")

@@ -38,6 +38,18 @@ class JobProgress(Request):
         self.log_tail = self.log_tail.replace("\0", "\N{REPLACEMENT CHARACTER}")  # logs can contain any character
 
 
+class StopJob(Struct):
+    """The training was cancelled: end its run, and report what it has saved."""
+
+    stop: bool = True
+
+
+class KeepCheckpoints(Request):
+    attempt: int
+    files: list[File]
+    """Uploaded files in saved/checkpoints/."""
+
+
 class OutputPart(Request, kw_only=True):
     path: str
     size: Annotated[int, Meta(ge=0, le=2**53)]
@@ -58,7 +70,7 @@ class CompleteJob(Request):
     reason: Annotated[str, Meta(max_length=4000)] = ""
     files: list[File] = []
     report: list[File] = []
-    """Files that are not part of the result: logs, certificate of a failed translation."""
+    """Files that are not part of the result: logs, what a training saved, certificate of a failed translation."""
     metadata: dict[str, Any] = {}
     run: dict[str, Any] = {}
 
@@ -89,6 +101,8 @@ class JobDocument(Struct, kw_only=True):
     channels: dict[str, list[dict[str, Any]]] = {}
     shadowed: list[str] = []
     """Files of the dataset that are in no channel, because a file in its folder train has their place."""
+    resumed_from: str = ""
+    """The origin of the checkpoints in the channel `resumed from`: a model's id, or `a lost attempt`."""
     gate: str | None = None
     """The gate's environment; only of translations."""
     verifier: str | None = None

@@ -64,6 +64,8 @@ class RegisterModel(Registration, kw_only=True):
     inputs: Annotated[dict[Annotated[str, Meta(pattern=CHANNEL)], Ref], Meta(max_length=16)] = {}
     """Datasets, and models to start from, each for a channel of its own. The training finds them in
     /opt/ml/input/data/<channel>. The channel python-packages is for resolved requirements (docs/training.md)."""
+    resume: Ref | None = None
+    """A trained or failed model. The training finds that model's checkpoints in /opt/ml/checkpoints."""
     image: Annotated[str, Meta(max_length=512, description="uv:<name>[@sha256:…] or oci:<image>[:tag|@sha256:…]")]
     parameters: Fields = {}
     source: list[File] = []

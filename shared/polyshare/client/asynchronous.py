@@ -63,6 +63,7 @@ class AsyncClient:
     add_dataset = _awaitable(Client.add_dataset)
     import_model = _awaitable(Client.import_model)
     add_model = _awaitable(Client.add_model)
+    trial = _awaitable(Client.trial)
     edit = _awaitable(Client.edit)
     translate = _awaitable(Client.translate)
     attest = _awaitable(Client.attest)

@@ -35,6 +35,7 @@ from polyshare.settings import function_url
 if TYPE_CHECKING:
     from polyshare.client.files.fetch import Fetched
     from polyshare.client.files.reader import File
+    from polyshare.client.local.trial import Trial
     from polyshare.domain.changes import Changes
     from polyshare.domain.listing import Listed, Listing
     from polyshare.translation.certificate import Certificate
@@ -185,6 +186,7 @@ class Client:
         inputs: Mapping[str, str] | None = None,
         image: str | None = None,
         like: str | None = None,
+        resume: str | None = None,
         source: str | PathLike[str] | None = None,
         program: str | None = None,
         requirements: str | PathLike[str] | None = None,
@@ -219,6 +221,7 @@ class Client:
             inputs: Datasets, and models to start from, by channel: `{"base": "acme/reader@2"}`.
             image: The environment: `uv:NAME` or `oci:IMAGE`.
             like: A trained model whose name, inputs, image, code, packages, parameters and limits are the defaults.
+            resume: A failed or trained model whose checkpoints are put in /opt/ml/checkpoints. The default of `like`.
             source: A folder with your training code. Default: the image's own trainer.
             program: The file in `source` to run. Default: `train.py`.
             requirements: A file with packages to install. Raises Invalid if they can't be resolved.
@@ -234,6 +237,7 @@ class Client:
 
         options = {
             "image": image,
+            "resume": resume,
             "program": program,
             "seconds": seconds,
             "memory": memory,
@@ -248,6 +252,64 @@ class Client:
         code = Code(source, requirements, Selection(include, exclude), follow_links)
         details = Details(name, organisation, metadata or {}, visibility, sign)
         return add_model(self._connection, training, code, details, progress or default_progress())
+
+    def trial(
+        self,
+        *,
+        folder: str | PathLike[str] | None = None,
+        dataset: str | None = None,
+        inputs: Mapping[str, str] | None = None,
+        image: str | None = None,
+        like: str | None = None,
+        resume: str | None = None,
+        source: str | PathLike[str] | None = None,
+        program: str | None = None,
+        requirements: str | PathLike[str] | None = None,
+        parameters: Mapping[str, Any] | None = None,
+        seconds: int | None = None,
+        memory: int | None = None,
+        disk: int | None = None,
+        cpus: int | None = None,
+        gpus: int | None = None,
+        allow_revoked: bool = False,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
+        progress: Progress | None = None,
+    ) -> Trial:
+        """Run a training in the sandbox of this Linux machine. Nothing is registered or uploaded.
+
+        Example: `client.trial(dataset="acme/digits", image="uv:sklearn", source="code").succeeded`
+
+        The lines of the log are notes of `progress`. A failed training raises nothing: check `succeeded` and `reason`.
+        Raises Conflict if `folder` is not empty, and Unavailable if this machine has no sandbox.
+
+        Args:
+            folder: A new folder for `run.log`, `model`, `output` and `checkpoints`. Default: a temporary one.
+            dataset: As in `add_model`, like the following arguments.
+            inputs: Datasets and models by channel.
+            image: The environment.
+            like: A model whose training supplies the defaults.
+            resume: A model whose checkpoints the training starts with.
+            source: A folder with your training code.
+            program: The file in `source` to run.
+            requirements: A file with packages to install.
+            parameters: Hyperparameters.
+            cpus: The number of cores.
+            gpus: The number of this machine's GPUs.
+        """
+        from polyshare.client.local.trial import run_trial
+        from polyshare.client.registration.request import Details
+        from polyshare.client.registration.training import Code, Training, plan
+
+        limits = {"seconds": seconds, "memory": memory, "disk": disk, "cpus": cpus, "gpus": gpus}
+        options = {"image": image, "resume": resume, "program": program, "allow_revoked": allow_revoked, **limits}
+        training = Training(like, dataset, inputs or {}, parameters or {}, options)
+        code = Code(source, requirements, Selection(include, exclude), follow_links)
+        progress = progress or default_progress()
+        planned = plan(self._connection, training, code, Details(), progress)
+        target = None if folder is None else Path(folder)
+        return run_trial(self, planned, target, progress, needs_packages=requirements is not None)
 
     def edit(
         self,
@@ -477,7 +539,7 @@ class Client:
         Args:
             folder: The destination.
             paths: Only these files, folders or patterns, such as `*.csv`. The saved document lists no others.
-            part: `main`, `source` (the training code) or `report` (the job's logs).
+            part: `main`, `source` (the training code) or `report` (the job's logs, and what a training saved).
             force: Overwrite your files at the paths of the asset. `replaced` of the result names them.
         """
         from polyshare.client import reading
@@ -523,9 +585,13 @@ class Client:
         status = self.status(ref)
         if not (status.finished and status.report):
             return status.log_tail
+        document = self.document(status.id)
+        logs = sorted(file.path for file in document.report if file.path.endswith(".log") and "/" not in file.path)
+        if not logs:
+            return status.log_tail
         with tempfile.TemporaryDirectory(prefix="polyshare-log-") as folder:
-            self.fetch(status.id, folder, part="report")
-            return "\n".join(path.read_text("utf-8", "replace") for path in sorted(Path(folder).glob("*.log")))
+            self.fetch(document, folder, paths=logs, part="report")
+            return "\n".join(Path(folder, path).read_text("utf-8", "replace") for path in logs)
 
     def metrics(self, ref: str) -> Sequence[dict[str, float]]:
         """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]. They can be NaN."""
@@ -671,7 +737,11 @@ class Client:
         return self._govern(ref, "unalias", api.Aliases, None)
 
     def cancel(self, ref: str) -> api.Governed:
-        """Cancel an upload, a training or a translation. Raises Conflict if it has finished."""
+        """Cancel an upload, a training or a translation. Raises Conflict if it has finished.
+
+        A running training gets SIGTERM, and its saved files are kept. If that takes over 25 seconds, this method
+        returns before the training has ended: use `follow` to wait for it.
+        """
         return self._govern(ref, "cancel", api.Governed, None)
 
     def impact(self, ref: str) -> api.Governed:

@@ -5,9 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import TypeVar
 
+from polyshare.errors import Invalid
+
 T = TypeVar("T")
 CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
 PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
+
+
+def check_channels(channels: Collection[str], *, has_dataset: bool) -> None:
+    """Raises Invalid unless a training can have inputs in these channels, with or without a dataset."""
+    if reserved := {"dataset", "model", CODE}.intersection(channels):
+        raise Invalid(f"the channel {reserved.pop()!r} is reserved: choose another name, such as train or base")
+    if not has_dataset and not set(channels) - {PACKAGES}:
+        raise Invalid("a training needs a dataset or other inputs")
+    if has_dataset and "train" in channels:
+        raise Invalid("the dataset has the channel train: pass either a dataset or the input train")
 
 
 def channel_files(

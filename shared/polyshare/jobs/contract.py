@@ -25,6 +25,8 @@ from polyshare.sandbox.run import HOME, PROGRAMS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
 
 ROOT = "/opt/ml"
+MODEL, OUTPUT_DATA, CHECKPOINTS = f"{ROOT}/model", f"{ROOT}/output/data", f"{ROOT}/checkpoints"
+GRACE_SECONDS = 30  # between SIGTERM and the kill
 DEFAULT_PROGRAM = "train.py"
 REVISION = 2  # in a training's request. In 1, a source was read-only, started in the home folder and got only `train`
 _LAUNCHER = "/opt/polyshare/launcher"
@@ -38,6 +40,7 @@ class Layout:
     """A job's folders on the host."""
 
     work: Path
+    lasting: Path | None = None  # the folder of checkpoints, if it outlasts `work`
 
     @property
     def data(self) -> Path:
@@ -60,6 +63,10 @@ class Layout:
         return self.work / "output"
 
     @property
+    def checkpoints(self) -> Path:
+        return self.lasting or self.work / "checkpoints"
+
+    @property
     def has_packages(self) -> bool:
         return (self.channel(PACKAGES) / install.LOCK).is_file()
 
@@ -71,7 +78,7 @@ class Layout:
 
     def make(self) -> None:
         """Create the folders."""
-        for folder in (self.data, self.config, self.model, self.output / "data"):
+        for folder in (self.data, self.config, self.model, self.output / "data", self.checkpoints):
             folder.mkdir(parents=True, exist_ok=True)
         (self.work / "launcher").mkdir(exist_ok=True)
         for file in Path(install.__file__).parent.glob("*.py"):  # on a cluster, a run can mount only the job's folders
@@ -98,6 +105,7 @@ def training(
     if limits.gpus and environment.reference.startswith("uv:"):
         variables["LD_LIBRARY_PATH"] = "/usr/local/nvidia/lib64"  # GKE mounts the driver outside the linker's path
     run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
+    run = replace(run, grace_seconds=GRACE_SECONDS)
     if layout.code.is_dir() and invocation.revision > 1 and run.command[0] == "python":
         writable = tuple(replace(one, writable=True) if one.host == layout.code else one for one in run.mounts)
         used = scratch.measure([layout.code], Limits(disk_bytes=sys.maxsize, files=sys.maxsize))
@@ -142,7 +150,8 @@ def mounts(layout: Layout, channels: list[str]) -> tuple[Mount, ...]:
     found += [Mount(layout.channel(name), f"{ROOT}/input/data/{name}") for name in channels]
     if layout.code.is_dir():
         found.append(Mount(layout.code, f"{ROOT}/code"))
-    return (*found, Mount(layout.model, f"{ROOT}/model", True), Mount(layout.output, f"{ROOT}/output", True))
+    writable = {MODEL: layout.model, f"{ROOT}/output": layout.output, CHECKPOINTS: layout.checkpoints}
+    return (*found, *(Mount(host, inside, writable=True) for inside, host in writable.items()))
 
 
 def command(environment: Prepared, layout: Layout, program: str | None) -> tuple[str, ...]:
@@ -178,11 +187,11 @@ def environ(
         "TF_ENABLE_ONEDNN_OPTS": "0",
         "TF_DETERMINISTIC_OPS": "1",
         "CUBLAS_WORKSPACE_CONFIG": ":4096:8",
-        "SM_MODEL_DIR": f"{ROOT}/model",
+        "SM_MODEL_DIR": MODEL,
         "SM_INPUT_DIR": f"{ROOT}/input",
         "SM_INPUT_CONFIG_DIR": f"{ROOT}/input/config",
         "SM_OUTPUT_DIR": f"{ROOT}/output",
-        "SM_OUTPUT_DATA_DIR": f"{ROOT}/output/data",
+        "SM_OUTPUT_DATA_DIR": OUTPUT_DATA,
         "SM_CHANNELS": json.dumps(channels),
         "SM_HOSTS": '["algo-1"]',
         "SM_CURRENT_HOST": "algo-1",

@@ -110,8 +110,10 @@ def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Ma
 
 
 def publish(remote: Remote, folder: Path, found: Sequence[outputs.Output], entries: Sequence[Entry]) -> None:
-    """Upload collected and hashed outputs."""
+    """Upload collected and hashed outputs. Equal files of one part share a blob, so only one of them is sent."""
     by_path = {output.path: output for output in found}
+    distinct = {entry.digest: entry for entry in entries if entry.digest.parts == 1}
+    entries = [*distinct.values(), *(entry for entry in entries if entry.digest.parts > 1)]
 
     def put(part: Part, signed: Signed | None) -> None:
         entry = entries[part.file]

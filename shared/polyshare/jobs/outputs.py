@@ -1,18 +1,21 @@
-"""Read the outputs of untrusted code safely: only regular files with one hard link, without following symbolic links.
+"""Read the outputs of untrusted code safely: only regular files, and without following symbolic links.
 
-Call these functions after all processes of the run have exited. Any other kind of file fails the job.
+A link to files of the same folder becomes a copy. Its target is looked up in the list of that folder, never on the
+disk. Call these functions after all processes of the run have exited.
 """
 
 from __future__ import annotations
 
 import hashlib
 import os
+import posixpath
 import re
 import stat
 import unicodedata
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from polyshare.disk.hashing import hash_files
@@ -21,7 +24,10 @@ from polyshare.errors import Invalid
 
 MOST_FILES = 10_000
 DEEPEST = 16  # folders
+UNMOUNTED = "/outputs"  # stands for the path in the sandbox of a folder that has none
 _BATCH = 64  # files open at once
+_MOST_HOPS = 40  # from link to link, as in Linux
+_SPECIAL = {stat.S_IFIFO: "a FIFO", stat.S_IFSOCK: "a socket", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _FILE = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 
@@ -33,21 +39,51 @@ class Output:
     path: str
     size: int
     identity: tuple[int, int, int]
-    original: str = ""  # the path on disk, if an asset can't have it
+    original: str = ""  # the path on disk, if it is another
 
 
-def collect(folder: Path, *, most_files: int = MOST_FILES, most_bytes: int) -> list[Output]:
-    """All files below a folder, sorted by the bytes of their paths. Raises Invalid if one can't be published."""
-    found: list[Output] = []
-    fd = os.open(folder, _FOLDER)
-    try:
-        _walk(fd, "", "", 1, found, most_files)
-    finally:
-        os.close(fd)
-    size = sum(output.size for output in found)
-    if size > most_bytes:
-        raise Invalid(f"the outputs have {size} bytes; the limit is {most_bytes}")
-    return sorted(found, key=lambda output: output.path.encode())
+@dataclass(slots=True)
+class Survey:
+    """What can be published of a folder. The folder is complete in `files` unless there are `problems`."""
+
+    files: list[Output] = field(default_factory=list)  # sorted by the bytes of their paths
+    problems: list[str] = field(default_factory=list)
+    is_too_large: bool = False
+    renamed: list[Output] = field(default_factory=list)  # because other systems refuse their names
+    lost_links: list[str] = field(default_factory=list)  # their paths, each with the reason
+
+    def whole(self, missing: str) -> list[Output]:
+        """The files. Raises Invalid with the first problem, or with `missing` if there are none."""
+        if self.problems:
+            raise Invalid(self.problems[0])
+        if not self.files:
+            raise Invalid(missing)
+        return self.files
+
+
+def survey(
+    folder: Path, inside: str = UNMOUNTED, prefix: str = "", *, most_files: int = MOST_FILES, most_bytes: int
+) -> Survey:
+    """Find the files below a folder that can be published within the limits, under paths that start with `prefix`.
+
+    `inside` is the folder's path in the sandbox, to which absolute links refer.
+    """
+    walk = _Walk(most_files)
+    walk.enter(str(folder), None, "", prefix, 1)
+    found = Survey(problems=walk.problems)
+    regular = _without_foreign_hard_links(walk, found)
+    room = most_bytes
+    for output in regular:
+        if output.size <= room:
+            found.files.append(output)
+            room -= output.size
+    if len(found.files) < len(regular):
+        found.is_too_large = True
+        found.problems.append(f"the outputs have {sum(one.size for one in regular)} bytes; the limit is {most_bytes}")
+    found.renamed = [output for output in found.files if output.path != prefix + output.original]
+    _copy_links(walk.links, inside, found, most_files, room)
+    found.files.sort(key=lambda output: output.path.encode())
+    return found
 
 
 def manifest(folder: Path, outputs: list[Output]) -> Manifest:
@@ -96,26 +132,140 @@ def read_small(folder: Path, path: str, most: int = 64 * 1024) -> bytes | None:
         os.close(fd)
 
 
-def _walk(fd: int, prefix: str, published: str, depth: int, found: list[Output], most_files: int) -> None:
-    with os.scandir(fd) as entries:
-        listed = sorted((entry.name, entry.stat(follow_symlinks=False)) for entry in entries)
-    portable = _portable_paths(published, [name for name, _ in listed])
-    for name, status in listed:
-        path, new = f"{prefix}{name}", portable[name]
-        if stat.S_ISDIR(status.st_mode):
-            if depth >= DEEPEST:
-                raise Invalid(f"output {path!r} can't be published: folders are nested more than {DEEPEST} deep")
-            inner = _opened(name, _FOLDER, fd, path)
+@dataclass(frozen=True, slots=True)
+class _Link:
+    path: str  # to publish
+    original: str
+    target: str
+
+
+@dataclass(slots=True)
+class _Walk:
+    """Lists the regular files and the symbolic links of a folder."""
+
+    most_files: int
+    files: list[Output] = field(default_factory=list)
+    hard_links: dict[tuple[int, int, int], int] = field(default_factory=dict)  # by identity
+    links: list[_Link] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
+    is_full: bool = False
+
+    def enter(self, name: str, parent: int | None, on_disk: str, published: str, depth: int) -> None:
+        """List a folder. The paths of its files start with `on_disk`, and will start with `published`."""
+        try:
+            fd = os.open(name, _FOLDER, dir_fd=parent)
             try:
-                _walk(inner, path + "/", new + "/", depth + 1, found, most_files)
+                self._list(fd, on_disk, published, depth)
             finally:
-                os.close(inner)
+                os.close(fd)
+        except FileNotFoundError:
+            return  # the run removed its whole folder
+        except OSError as error:
+            self._refuse(on_disk.rstrip("/") or ".", str(error.strerror))
+
+    def _list(self, fd: int, on_disk: str, published: str, depth: int) -> None:
+        with os.scandir(fd) as entries:
+            listed = sorted((entry.name, entry.stat(follow_symlinks=False)) for entry in entries)
+        portable = _portable_paths(published, [name for name, _ in listed])
+        for name, status in listed:
+            original, path = on_disk + name, portable[name]
+            if self.is_full:
+                return
+            if stat.S_ISLNK(status.st_mode):
+                if len(self.links) < self.most_files:
+                    self.links.append(_Link(path, original, os.readlink(name, dir_fd=fd)))
+            elif not stat.S_ISDIR(status.st_mode):
+                self._add(name, fd, Output(path, status.st_size, _identity(status), original), status)
+            elif depth >= DEEPEST:
+                self._refuse(original, f"folders are nested more than {DEEPEST} deep")
+            else:
+                self.enter(name, fd, original + "/", path + "/", depth + 1)
+
+    def _add(self, name: str, parent: int, output: Output, status: os.stat_result) -> None:
+        if kind := _SPECIAL.get(stat.S_IFMT(status.st_mode)):
+            self._refuse(output.original, f"it is {kind}, not a regular file")
+            return
+        if len(self.files) == self.most_files:
+            self.problems.append(f"there are more than {self.most_files} output files: pack them in an archive")
+            self.is_full = True
+            return
+        try:
+            check_path(output.path)
+            os.close(os.open(name, _FILE, dir_fd=parent))
+        except Invalid as error:
+            self.problems.append(error.message)
+        except OSError as error:
+            self._refuse(output.original, str(error.strerror))
+        else:
+            self.files.append(output)
+            self.hard_links[output.identity] = status.st_nlink
+
+    def _refuse(self, path: str, why: str) -> None:
+        self.problems.append(f"output {path[:200]!r} can't be published: {why}")
+
+
+def _without_foreign_hard_links(walk: _Walk, found: Survey) -> list[Output]:
+    """The files that have all their names in the folder. Another one may be a file of the host."""
+    names = Counter(output.identity for output in walk.files)
+    own = []
+    for output in walk.files:
+        if names[output.identity] == walk.hard_links[output.identity]:
+            own.append(output)
+        else:
+            found.lost_links.append(f"{output.original[:100]!r} (a hard link to a file outside its folder)")
+    return own
+
+
+def _copy_links(links: list[_Link], inside: str, found: Survey, most_files: int, room: int) -> None:
+    """Add a copy of the file, or of the folder's files, that each link leads to. `room` is in bytes."""
+    if not links:
+        return
+    targets = {f"{inside}/{link.original}": link.target for link in links}
+    reachable = _by_ancestor(found.files, inside)
+    for link in links:
+        files = reachable.get(_resolve(f"{inside}/{link.original}", targets), [])
+        size = sum(output.size for output, _ in files)
+        why = ""
+        if not files:
+            why = f"it leads to no file in {inside}"
+        elif size > room or len(found.files) + len(files) > most_files:
+            why = "a copy would exceed the limits"
+        else:
+            try:
+                found.files += [replace(output, path=check_path(link.path + rest)) for output, rest in files]
+                room -= size
+            except Invalid:
+                why = "its path is too long"
+        if why:
+            found.lost_links.append(f"{link.original[:100]!r} ({why})")
+
+
+def _by_ancestor(files: list[Output], inside: str) -> dict[str, list[tuple[Output, str]]]:
+    """For the path of each file and folder in the sandbox: its files, each with the rest of its published path."""
+    found = defaultdict(list)
+    for output in files:
+        on_disk = output.original.split("/")
+        published = output.path.split("/")[-len(on_disk) :]
+        for depth in range(len(on_disk) + 1):
+            rest = "".join(f"/{name}" for name in published[depth:])
+            found["/".join([inside, *on_disk[:depth]])].append((output, rest))
+    return found
+
+
+def _resolve(path: str, targets: Mapping[str, str]) -> str:
+    """The absolute path that a link leads to, given the targets of all links. Empty for a loop."""
+    reached, hops = "/", 0
+    ahead = path.split("/")[::-1]
+    while ahead:
+        reached = posixpath.normpath(posixpath.join(reached, ahead.pop()))
+        if (target := targets.get(reached)) is None:
             continue
-        _check(path, status)
-        os.close(_opened(name, _FILE, fd, path))
-        found.append(Output(check_path(new), status.st_size, _identity(status), "" if new == path else path))
-        if len(found) > most_files:
-            raise Invalid(f"there are more than {most_files} output files: pack them in an archive")
+        hops += 1
+        if hops > _MOST_HOPS:
+            return ""
+        reached = "/" if target.startswith("/") else posixpath.dirname(reached)
+        ahead += target.split("/")[::-1]
+    return reached
 
 
 def _portable_paths(folder: str, names: list[str]) -> dict[str, str]:
@@ -149,7 +299,6 @@ def _open(folder: Path, output: Output) -> int:
     if _identity(status) != output.identity or status.st_size != output.size:
         os.close(fd)
         raise Invalid(f"output {output.path!r} changed after the run ended")
-    _check(output.path, status)
     return fd
 
 
@@ -166,28 +315,6 @@ def _descend(folder: Path, path: str) -> int:
         return os.open(name, _FILE, dir_fd=fd)
     finally:
         os.close(fd)
-
-
-def _opened(name: str, flags: int, fd: int, path: str) -> int:
-    try:
-        return os.open(name, flags, dir_fd=fd)
-    except OSError as error:
-        raise Invalid(f"output {path!r} can't be published: {error.strerror}") from error
-
-
-def _check(path: str, status: os.stat_result) -> None:
-    kinds = {
-        stat.S_IFLNK: "a symbolic link",
-        stat.S_IFIFO: "a FIFO",
-        stat.S_IFSOCK: "a socket",
-        stat.S_IFCHR: "a device",
-        stat.S_IFBLK: "a device",
-    }
-    kind = kinds.get(stat.S_IFMT(status.st_mode))
-    if kind is None and status.st_nlink != 1:
-        kind = f"one of {status.st_nlink} hard links to a file"
-    if kind is not None:
-        raise Invalid(f"output {path!r} can't be published: it is {kind}, not a regular file")
 
 
 def _identity(status: os.stat_result) -> tuple[int, int, int]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import platform
 import re
 from collections.abc import Mapping
 from contextlib import suppress
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from polyshare.api import Environment
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, NotFound
 from polyshare.jobs import outputs, requirements
@@ -17,6 +19,16 @@ from polyshare.jobs.contract import Layout
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Prepared, Wheel
+
+
+def describe_here(image: str) -> Environment:
+    """The facts to resolve requirements for jobs on a machine like this one. Raises Invalid or NotFound."""
+    if not image.startswith("uv:"):
+        raise Invalid("only uv: environments take packages: set image to one, such as uv:sklearn")
+    glibc = int((platform.libc_ver()[1] or "2.28").split(".")[1])
+    known = max((minor for minor in (28, *range(31, 41)) if minor <= glibc), default=17)  # to uv
+    target = f"{platform.machine()}-manylinux_2_{known}"
+    return Environment(platform.python_version(), target, environment.versions(image), environment.omitted(image))
 
 
 def installed(prepared: Prepared, layout: Layout) -> tuple[Wheel, ...]:

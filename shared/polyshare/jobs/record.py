@@ -13,11 +13,13 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.domain.manifest import Entry
+from polyshare.domain.saved import LOST_ATTEMPT
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Wheel
 
 STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"
+START = "start"  # in the class of a run that nobody can repeat, because its first checkpoints are gone
 
 
 @dataclass(slots=True)
@@ -40,18 +42,21 @@ class Record:
     sandbox: str = ""
     gaps: Sequence[str] = ()
     warnings: Sequence[str] = ()  # for the user; not part of the statement
+    resumed_from: str = ""  # the origin of the checkpoints that it started with: a model's id, or LOST_ATTEMPT
+    checkpoints: str = ""  # the content root of those that it left
     finished: Finished | None = None
     log: Path | None = None
 
     def begun(self) -> dict[str, Any]:
         """The data from before the run as JSON, for `resume` in another process."""
         lists = {"gaps": list(self.gaps), "wheels": list(map(asdict, self.wheels)), "warnings": list(self.warnings)}
-        return {"started": self.started, "sandbox": self.sandbox, **lists}
+        return {"started": self.started, "sandbox": self.sandbox, "resumed_from": self.resumed_from, **lists}
 
     def resume(self, begun: Mapping[str, Any]) -> None:
         """Restore the data from `begun`."""
         self.started, self.sandbox, self.gaps = float(begun["started"]), begun["sandbox"], begun["gaps"]
         self.wheels, self.warnings = [Wheel(**one) for one in begun.get("wheels", ())], begun.get("warnings", ())
+        self.resumed_from = begun.get("resumed_from", "")
 
     def statement(self, outputs: Sequence[Entry], *, now: float | None = None) -> dict[str, Any]:
         """The statement about these outputs as JSON. `now` is the end of the run in Unix seconds."""
@@ -65,6 +70,10 @@ class Record:
             "limits": self.limits.to_json() if self.limits else {},
             "sandbox": {"name": self.sandbox, "gaps": list(self.gaps)},
         }
+        if self.resumed_from:
+            internal["resumedFrom"] = self.resumed_from
+        if self.resumed_from == LOST_ATTEMPT:  # `reproduce` of every release calls other bytes no proof then
+            internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
         external = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
         details: dict[str, Any] = {
             "builder": {"id": self.builder},
@@ -77,6 +86,9 @@ class Record:
         if self.log is not None and self.log.is_file():
             digest = hashlib.sha256(self.log.read_bytes()).hexdigest()
             details["byproducts"] = [{"name": "log", "digest": {"sha256": digest}}]
+        if self.checkpoints:
+            left = {"name": "checkpoints", "digest": {"polyshareContentRoot": self.checkpoints}}
+            details.setdefault("byproducts", []).append(left)
         if self.finished is not None:
             details["metadata"]["polyshare"] = {
                 "status": self.finished.status,
@@ -111,6 +123,12 @@ def dependencies_on(inputs: Mapping[str, str]) -> list[dict[str, Any]]:
         {"name": name, "digest": {"polyshareContentRoot" if name == "source" else "polyshareCommitment": digest}}
         for name, digest in sorted(inputs.items())
     ]
+
+
+def checkpoints_of(statement: Mapping[str, Any]) -> str:
+    """The content root of the checkpoints that a run left. Empty if its record names none."""
+    byproducts = statement.get("predicate", {}).get("runDetails", {}).get("byproducts", ())
+    return next((one["digest"]["polyshareContentRoot"] for one in byproducts if one["name"] == "checkpoints"), "")
 
 
 def comparable(statement: Mapping[str, Any]) -> tuple[dict[str, Any], list[dict[str, Any]]]:

@@ -66,9 +66,11 @@ class Remote:
             self._trace = {"traceparent": document.traceparent}
         return document
 
-    def progress(self, stage: str, log_tail: str) -> None:
-        """Report progress. Raises Fenced if the job was cancelled."""
-        self._post("progress", {"attempt": self._job.attempt, "stage": stage, "log_tail": log_tail}, patience=0)
+    def progress(self, stage: str, log_tail: str) -> bool:
+        """Report progress. Returns whether the run must stop and publish its work. Raises Fenced."""
+        body = {"attempt": self._job.attempt, "stage": stage, "log_tail": log_tail}
+        answer = self._post("progress", body, patience=0)
+        return isinstance(answer, dict) and bool(answer.get("stop"))
 
     def inputs(self, files: Sequence[tuple[str, ...]]) -> list[Signed]:
         """Signed GET requests for (channel, path[, etag]), valid for a short time."""
@@ -78,6 +80,10 @@ class Remote:
     def outputs(self, parts: Sequence[Mapping[str, Any]]) -> list[Signed | None]:
         """Signed PUT requests for {path, size, part, sha256}; None if the store already has the part."""
         return self._signed("outputs", {"parts": list(parts)}, len(parts))
+
+    def keep_checkpoints(self, files: Sequence[Mapping[str, Any]]) -> None:
+        """Pass uploaded checkpoints on to the next attempt."""
+        self._post("checkpoints", {"attempt": self._job.attempt, "files": list(files)})
 
     def complete(self, completion: Mapping[str, Any]) -> None:
         """Report the outcome. Can be repeated."""

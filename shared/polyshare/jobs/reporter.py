@@ -11,17 +11,19 @@ from polyshare.errors import PolyshareError
 from polyshare.jobs.remote import Fenced, Remote
 
 _LOG_SECONDS = 1.0  # between reports of new log output
-_HEARTBEAT_SECONDS = 10.0  # between reports without news
+_HEARTBEAT_SECONDS = 4.0  # between reports without news; a cancelled training learns it from the answer
 
 
 class Reporter:
-    """Reports progress from a separate thread. `fenced` is set when complete_job says that the job was cancelled.
+    """Reports progress from a separate thread.
 
+    `fenced` is set when this attempt has ended for complete_job, and `stopping` when it must save its work and end.
     Stages are reported immediately and in order, the end of the log at most once a second.
     """
 
     def __init__(self, remote: Remote) -> None:
         self.fenced = threading.Event()
+        self.stopping = threading.Event()
         self._remote = remote
         self._stage, self._last, self._tail = "preparing", "", ""
         self._ahead: deque[str] = deque()  # unreported stages
@@ -59,7 +61,8 @@ class Reporter:
     def _loop(self) -> None:
         while self._due():
             try:
-                self._remote.progress(self._stage, self._tail)
+                if self._remote.progress(self._stage, self._tail):
+                    self.stopping.set()
             except Fenced:
                 self.fenced.set()
                 return

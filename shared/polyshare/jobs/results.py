@@ -15,6 +15,7 @@ from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
 from polyshare.jobs.contract import Layout
 from polyshare.jobs.launcher.arguments import WARNING
+from polyshare.sandbox.run import Finished
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
@@ -62,10 +63,12 @@ def warnings(layout: Layout) -> list[str]:
     return [printable(text.decode(errors="replace"))] if text else []
 
 
-def failure(layout: Layout) -> str:
-    """The reason in /opt/ml/output/failure, as printable text; empty if there is none."""
+def reason(layout: Layout, finished: Finished) -> str:
+    """Why a run did not succeed. If it ended by itself, its own text in /opt/ml/output/failure comes first."""
+    if finished.status != "failed":
+        return finished.reason
     text = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
-    return "".join(c if c.isprintable() else " " for c in text).strip()[:2000]
+    return "".join(c if c.isprintable() else " " for c in text).strip()[:2000] or finished.reason
 
 
 def _with_shadowed(layout: Layout, report: list[str]) -> list[str]:

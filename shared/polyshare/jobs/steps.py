@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import errno
 import logging
-import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -15,9 +15,9 @@ import httpx
 from polyshare.api import JobDocument
 from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
-from polyshare.domain.selection import few
-from polyshare.errors import Invalid, PolyshareError, Unavailable, printable
-from polyshare.jobs import contract, files, outputs, packages, results, sizing
+from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS
+from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable, printable
+from polyshare.jobs import contract, files, outputs, packages, results, saved, sizing
 from polyshare.jobs.ingest import ingest
 from polyshare.jobs.record import Record
 from polyshare.jobs.remote import Fenced, Remote
@@ -47,6 +47,7 @@ class Place:
     concurrent: bool = True  # whether runs of a job can be parallel
     spare_cores: tuple[int, ...] = ()  # for a job that can use more than its own
     capacity: sizing.Capacity | None = None  # None on a cluster
+    checkpoints: Path | None = None  # a folder beside `work` that the caller keeps for the job's next attempt
 
     def cores_for(self, count: int) -> frozenset[int]:
         """The job's own cores, and spare ones up to this number."""
@@ -62,17 +63,17 @@ class Fetched:
     begun: Mapping[str, Any]  # of the run record
 
 
-def perform(job: Job, client: httpx.Client, place: Place, *, cancelled: Callable[[], bool] = never) -> None:
+def perform(job: Job, client: httpx.Client, place: Place, *, cancelled: Callable[[], bool] = never) -> bool:
     """Run a job and report its outcome. A permanent error is reported as the job's failure.
 
-    Raises errors.Unavailable if the job should be retried later. Returns normally if this attempt is fenced.
+    Raises errors.Unavailable if the job should be retried later. Returns False if this attempt is fenced.
     """
-    _attempt(job, client, place, _Attempt.act, cancelled=cancelled)
+    return _attempt(job, client, place, _Attempt.act, cancelled=cancelled)
 
 
 def give_up(job: Job, client: httpx.Client, place: Place, reason: str) -> None:
     """Report a job as failed without running it."""
-    _attempt(job, client, place, lambda attempt: attempt.failure(reason))
+    _attempt(job, client, place, lambda attempt: attempt.abort(reason))
 
 
 def wait(job: Job, client: httpx.Client, place: Place, for_room: Callable[[Limits, Reporter], None]) -> bool:
@@ -114,6 +115,11 @@ def publish(
     return _attempt(job, client, place, act, document=document)
 
 
+def keep_checkpoints(job: Job, client: httpx.Client, place: Place, document: JobDocument) -> None:
+    """Upload the checkpoints of a training whose run was lost, for its next attempt."""
+    _attempt(job, client, place, _Attempt.keep_checkpoints, document=document)
+
+
 def log_path(work: Path) -> Path:
     """The path of a run's log."""
     return work / "log" / "run.log"
@@ -140,11 +146,11 @@ def _attempt(
             except (Fenced, Unavailable, OSError, MemoryError, httpx.HTTPError):
                 raise
             except PolyshareError as error:
-                completion = attempt.failure(error.message)
+                completion = attempt.abort(error.message)
             except Exception as error:  # caused by the job's files, so a retry would fail too
                 _log.exception("job %s", job.id)
                 problem = f"{type(error).__name__}: {error}"[:500]
-                completion = attempt.failure(f"the platform can't process the job's files: {problem}")
+                completion = attempt.abort(f"the platform can't process the job's files: {problem}")
             if stopped():
                 return False
         if completion is None:
@@ -181,7 +187,7 @@ class _Attempt:
         self._probed: Sandbox | None = None
         self._waits = False
         self._limits = sizing.limits_of(document, place.capacity, len(place.cores) or 1)
-        self._layout = contract.Layout(place.work)
+        self._layout = contract.Layout(place.work, place.checkpoints if job.action == "train" else None)
         self._log = log_path(place.work)
         self._log.parent.mkdir(exist_ok=True)
         self._record = Record(job.id, job.attempt, job.action, place.builder, limits=self._limits, log=self._log)
@@ -206,6 +212,15 @@ class _Attempt:
         """The completion of a job that failed."""
         return self._completion("failed", [], {}, reason[:4000], report or [])
 
+    def abort(self, reason: str) -> dict[str, Any]:
+        """The completion of a job that can't go on. It keeps what a training has saved on this machine."""
+        return self.failure(reason, self._keep(saved.EVERYTHING))
+
+    def keep_checkpoints(self) -> None:
+        self._report.stage(INTERRUPTED)
+        if entries := self._keep(saved.CHECKPOINTS):
+            self._remote.keep_checkpoints([entry.to_json() for entry in entries])
+
     def _ingest(self) -> dict[str, Any]:
         self._report.stage("fetching")
         (listed,) = self._document.channels["inbox"]
@@ -222,6 +237,7 @@ class _Attempt:
         invocation = contract.Invocation(self._document.parameters, self._document.program, self._document.contract)
         run = contract.training(prepared, self._layout, invocation, self._fetch(), self._limits, self._log)
         run = replace(run, cores=self._place.cores_for(self._limits.cpus))
+        self._record.resumed_from = self._restore_checkpoints()
         self._record.wheels = packages.installed(prepared, self._layout)
         if not self._layout.has_packages:
             self._record.warnings = packages.not_installed(self._layout.code, prepared.reference)
@@ -244,25 +260,59 @@ class _Attempt:
             self._record.gaps = (*self._record.gaps, gap)
             self._report.say(f"{gap}\n")
         self._report.stage("running")
-        return self._after(self._execute(sandbox, run))
+        return self._after(self._execute(sandbox, run, self._report.stopping.is_set))
 
     def _after(self, finished: Finished) -> dict[str, Any]:
         self._report.stage("publishing")
         results.keep_evaluation(self._layout, self._log.parent)
         report = self._publish(self._log.parent, "there is no log")
-        if finished.status != "done":
-            finished = sizing.with_advice(finished, self._document, self._limits)
-            reason = results.failure(self._layout) if finished.status == "failed" else ""
-            reason = "; ".join([reason or finished.reason, *self._record.warnings])
-            return self.failure(f"the training failed: {reason}", report)
         try:
-            entries = self._publish(self._layout.model, "the training wrote no file to /opt/ml/model")
+            entries = self._publish_model(finished)
         except Invalid as error:
-            return self.failure(f"the training failed: {error.message}", report)
+            report += self._keep(saved.EVERYTHING)
+            return self.failure("; ".join([f"the training failed: {error.message}", *self._record.warnings]), report)
+        report += self._keep(saved.BESIDE_A_MODEL)
         metadata = results.metadata(self._layout)
         if warnings := [*self._record.warnings, *results.warnings(self._layout)]:
             metadata["warnings"] = printable("; ".join(warnings))
+        if self._record.resumed_from:
+            metadata["resumed_from"] = self._record.resumed_from
         return self._completion("trained", entries, metadata, report=report)
+
+    def _publish_model(self, finished: Finished) -> list[Entry]:
+        """Raises Invalid with the reason if the run made no model."""
+        if finished.status != "done":
+            finished = sizing.with_advice(finished, self._document, self._limits)
+            raise Invalid(results.reason(self._layout, finished))
+        return self._publish(self._layout.model, saved.NO_MODEL, contract.MODEL)
+
+    def _keep(self, prefixes: Iterable[str]) -> list[Entry]:
+        """Publish what can be published of a training's folders, for its report."""
+        entries = []
+        for folder, found in saved.find(self._layout, prefixes, self._limits.disk_bytes):
+            self._warn(saved.warnings(found))
+            try:
+                entries += self._upload(folder, found.files)
+            except (Invalid, Mismatch) as error:
+                self._warn([f"not kept: {error.message}"])
+        self._record.checkpoints = saved.checkpoints_root(entries)
+        return entries
+
+    def _warn(self, warnings: Iterable[str]) -> None:
+        self._record.warnings = tuple(dict.fromkeys([*self._record.warnings, *warnings]))
+
+    def _restore_checkpoints(self) -> str:
+        """Fill the folder of checkpoints. Returns their origin; empty if there are none."""
+        if any(self._layout.checkpoints.iterdir()):
+            return LOST_ATTEMPT
+        entries = _entries(self._document.channels.get(RESUMED, ()))
+        if not entries:
+            return ""
+        staged = self._place.work / "restored"  # an interrupted download must not pass for checkpoints
+        with self._waiting_for_room():
+            files.fetch(self._remote, [(RESUMED, entry, staged / entry.path) for entry in entries])
+        (staged / SAVED_CHECKPOINTS).rename(self._layout.checkpoints)
+        return self._document.resumed_from
 
     def _translate(self) -> dict[str, Any]:
         from polyshare.translation import isolated_find, pipeline  # late: other steps start faster without them
@@ -363,9 +413,11 @@ class _Attempt:
     def _fetch(self) -> list[str]:
         self._report.stage("fetching")
         named, unpacked = list[str](), []
-        try:
+        with self._waiting_for_room():
             for channel, items in self._document.channels.items():
-                entries = [Entry.from_json({key: item.get(key) for key in _ENTRY}) for item in items]
+                if channel == RESUMED:
+                    continue
+                entries = _entries(items)
                 manifest = Manifest.of(entries)
                 if manifest.is_packed:
                     roles = self._document.inputs.keys()
@@ -375,20 +427,25 @@ class _Attempt:
                     unpacked += [(channel, entry, self._layout.channel(channel) / entry.path) for entry in entries]
             files.fetch(self._remote, unpacked)
             results.note_shadowed(self._layout, self._document.shadowed)
+        return named
+
+    @contextmanager
+    def _waiting_for_room(self) -> Iterator[None]:
+        """If a download fills the disk, the job waits."""
+        try:
+            yield
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise
             self._report.say("waiting: the runner's disk is too full for the inputs\n")
             raise Unavailable("the runner's disk is too full for the inputs: make room") from error
-        return named
 
     def _execute(self, sandbox: Sandbox, run: Run, ended: Callable[[], bool] = never) -> Finished:
         finished = sandbox.run(run, cancelled=_either(self._stopped, ended), on_log=self._log_of_run)
-        if finished.status == "cancelled":
-            if ended():
-                return finished
+        if finished.status == "cancelled" and not ended():
             raise Fenced("the job was cancelled")
-        self._record.finished = finished
+        if finished.status != "cancelled" or self._action == "train":  # a translation ends runs that it no longer needs
+            self._record.finished = finished
         return finished
 
     def _log_of_run(self, tail: str) -> None:
@@ -399,15 +456,16 @@ class _Attempt:
             self._report.stage("waiting" if waits else "running")
         self._report.say(tail)
 
-    def _publish(self, folder: Path, missing: str) -> list[Entry]:
-        found = outputs.collect(folder, most_bytes=sys.maxsize)
-        if (size := sum(output.size for output in found)) > self._limits.disk_bytes:
-            advice = sizing.advice("disk", self._document, self._limits)
-            raise Invalid(f"the outputs have {size} bytes; the limit is {self._limits.disk_bytes}. {advice}")
-        if not found:
-            raise Invalid(missing)
-        if renamed := [f"{output.original[:100]!r} to {output.path[:100]!r}" for output in found if output.original]:
-            self._record.warnings = (*self._record.warnings, f"renamed for other systems: {few(renamed, 3)}")
+    def _publish(self, folder: Path, missing: str, inside: str = outputs.UNMOUNTED) -> list[Entry]:
+        """Publish a whole folder. Raises Invalid if that is not possible, or with `missing` if it has no file."""
+        found = outputs.survey(folder, inside, most_bytes=self._limits.disk_bytes)
+        if found.is_too_large:
+            raise Invalid(f"{found.problems[-1]}. {sizing.advice('disk', self._document, self._limits)}")
+        entries = self._upload(folder, found.whole(missing))
+        self._warn(saved.warnings(found))
+        return entries
+
+    def _upload(self, folder: Path, found: list[outputs.Output]) -> list[Entry]:
         entries = list(outputs.manifest(folder, found).entries)
         if self._stopped():
             raise Fenced("the job was cancelled")
@@ -430,6 +488,10 @@ class _Attempt:
             "metadata": dict(metadata),
             "run": self._record.statement(entries),
         }
+
+
+def _entries(items: Iterable[Mapping[str, Any]]) -> list[Entry]:
+    return [Entry.from_json({key: item.get(key) for key in _ENTRY}) for item in items]
 
 
 def _either(one: Callable[[], bool], other: Callable[[], bool]) -> Callable[[], bool]:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
-import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from polyshare.disk import data_folder
 from polyshare.disk.private_files import write_private
 
 
@@ -20,8 +20,7 @@ class Layout:
     @classmethod
     def find(cls, data: str | Path | None = None) -> Layout:
         """`data`, or $POLYSHARE_DATA, or ~/.local/share/polyshare."""
-        chosen = data or os.environ.get("POLYSHARE_DATA") or Path.home() / ".local/share/polyshare"
-        return cls(Path(chosen).expanduser().absolute())
+        return cls(data_folder.find(data))
 
     @property
     def format(self) -> Path:
@@ -56,8 +55,7 @@ class Layout:
 
     @property
     def environments(self) -> Path:
-        """Installed job environments, by name and digest. Stacks can share them through $POLYSHARE_ENVIRONMENTS."""
-        return Path(os.environ.get("POLYSHARE_ENVIRONMENTS") or self.data / "environments")
+        return data_folder.environments(self.data)
 
     @property
     def database(self) -> Path:

@@ -16,6 +16,7 @@ from polyshare.domain.listing import Contents, Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest
 from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
+from polyshare.domain.saved import RESUMED
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 from polyshare.verify.signature import FIELD, signing_key, statement, training_root
@@ -192,7 +193,8 @@ def scored_on(document: AssetDocument) -> str:
 def training_of(document: AssetDocument) -> dict[str, Any]:
     """The fields of api.RegisterModel that repeat a model's training, except its source. Raises Invalid.
 
-    `inputs` has the dataset too, and None for an input that the document's reader can't read.
+    `inputs` has the dataset too, and None for an input that the document's reader can't read. A model that it resumed
+    from is no such input: the repeated training starts at the beginning.
     """
     if document.kind != "model" or document.request is None:
         raise Invalid(f"{document.id} was not trained here: only the training of such a model can be repeated")
@@ -201,7 +203,7 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
     own = relatives[document.address]
     parents = (relatives[address].id if address in relatives else None for address in own.parents)
     return {
-        "inputs": dict(zip(own.roles, parents, strict=True)),
+        "inputs": {role: parent for role, parent in zip(own.roles, parents, strict=True) if role != RESUMED},
         "image": request["environment"],
         "parameters": request["parameters"],
         "program": request["program"] or "train.py",

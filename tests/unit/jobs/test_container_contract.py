@@ -37,7 +37,7 @@ def test_environment_variables_match_the_sagemaker_toolkit() -> None:
     assert {values[f"{name}_NUM_THREADS"] for name in ("OMP", "MKL", "OPENBLAS")} == {"2"}
 
 
-def test_only_model_and_output_are_writable(tmp_path: Path) -> None:
+def test_only_model_output_and_checkpoints_are_writable(tmp_path: Path) -> None:
     layout = contract.Layout(tmp_path)
     layout.make()
     layout.code.mkdir()
@@ -48,6 +48,7 @@ def test_only_model_and_output_are_writable(tmp_path: Path) -> None:
         "/opt/ml/code": False,
         "/opt/ml/model": True,
         "/opt/ml/output": True,
+        "/opt/ml/checkpoints": True,
     }
 
 

@@ -133,7 +133,7 @@ def test_trainer_error_becomes_the_failure_reason(platform: Platform, client: ht
     ("program", "reason"),
     [
         ("pass", "wrote no file to /opt/ml/model"),
-        ("import os; os.symlink('/etc/passwd', '/opt/ml/model/m')", "'m' can't be published: it is a symbolic link"),
+        ("import os; os.symlink('/etc/passwd', '/opt/ml/model/m')", "links left out: 'm' (it leads to no file"),
         ("import os; os.mkfifo('/opt/ml/model/m')", "'m' can't be published: it is a FIFO"),
         ("import os; os.mkfifo('/opt/ml/output/failure'); 1/0", "ZeroDivisionError"),
         ("open('/opt/ml/output/failure','w').write('no good data'); raise SystemExit(3)", "no good data"),

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, cut, echo, label, table, with_json
+from polyshare.domain.log_tail import Follower
 from polyshare.verify.document import facts, side_by_side
 
 if TYPE_CHECKING:
@@ -71,31 +72,11 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
 
 def _news(client: Client, ref: str) -> Iterator[str]:
     """The lines of a job's log, until the job is finished."""
-    seen: list[str] = []
+    follower = Follower()
     while True:
         status = client.status(ref, patience=60)
         text = client.log(status.id) if status.finished else status.log_tail
-        lines = text.splitlines(keepends=True)
-        if lines and not status.finished and not lines[-1].endswith("\n"):
-            lines.pop()  # it is still being written
-        new = _after(seen, lines)
-        if len(new) == len(lines) and seen and lines:
-            yield "…"  # more than 16 KiB since the last look
-        yield from new
-        seen = lines or seen
+        yield from follower.news(text, is_final=status.finished)
         if status.finished:
             return
         time.sleep(1)
-
-
-def _after(seen: list[str], lines: list[str]) -> list[str]:
-    """The lines that follow the seen ones, whose beginning may be cut off in either list."""
-    if not seen:
-        return lines
-    for start in range(len(lines) - len(seen), -1, -1):
-        if lines[start : start + len(seen)] == seen:
-            return lines[start + len(seen) :]
-    for common in range(min(len(seen), len(lines)), 0, -1):
-        if seen[-common:] == lines[:common]:
-            return lines[common:]
-    return lines

@@ -13,6 +13,7 @@ import click
 from polyshare.api import InboxCredentials, Registered
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import Output, echo, echo_json, fields, following, heading, label, style, when, with_json
+from polyshare.cli.register.trial import answer_trial
 from polyshare.cli.units import duration, size
 from polyshare.domain.assets import Visibility
 from polyshare.domain.metadata import Scalar
@@ -131,6 +132,7 @@ def model() -> None:
 )
 @click.option("--image", help="Training environment: uv:NAME or oci:IMAGE.")
 @click.option("--like", metavar="REF", help="Repeat the training of this model, except for the options given here.")
+@click.option("--resume", metavar="REF", help="Continue from this model's checkpoints. It is the default of --like.")
 @click.option("--source", type=_PATH, help="Folder or file with training code, if the environment accepts it.")
 @click.option("--program", help="File of the source to run.  [default: train.py]")
 @click.option(
@@ -158,6 +160,13 @@ def model() -> None:
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked dataset.")
 @click.option("--no-translate", is_flag=True, help="Don't translate the model to ONNX.")
 @click.option("--follow", is_flag=True, help="Wait until the training is finished.")
+@click.option("--trial", is_flag=True, help="Run the training on this machine, and register nothing.")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path),
+    help="With --trial: a new folder for its files.  [default: a temporary one]",
+)
 @with_json
 def add_model(
     out: Output,
@@ -165,6 +174,7 @@ def add_model(
     inputs: tuple[str, ...],
     image: str | None,
     like: str | None,
+    resume: str | None,
     source: Path | None,
     program: str | None,
     requirements: Path | None,
@@ -183,36 +193,45 @@ def add_model(
     allow_revoked: bool,
     no_translate: bool,
     follow: bool,
+    trial: bool,
+    output: Path | None,
     **selection: Any,
 ) -> int | None:
     """Register a model and train it."""
-    seconds = duration(limit)
-    values, hyperparameters = pairs(metadata, "--meta"), pairs(parameters, "--param", _parameter)
+    if output is not None and not trial:
+        raise click.UsageError("--output needs --trial; use polyshare fetch for the files of a registered model")
+    values = pairs(metadata, "--meta")
+    training: dict[str, Any] = {
+        "dataset": dataset,
+        "inputs": pairs(inputs, "--input", str.strip),
+        "image": image,
+        "like": like,
+        "resume": resume,
+        "source": source,
+        "program": program,
+        "requirements": requirements,
+        "parameters": pairs(parameters, "--param", _parameter),
+        "seconds": duration(limit),
+        "memory": size(memory),
+        "disk": size(disk, "--disk"),
+        "cpus": cpus,
+        "gpus": gpus,
+        "allow_revoked": allow_revoked,
+        "progress": out.progress,
+        **selection,
+    }
     with out.client() as client:
+        if trial:
+            return answer_trial(out, client.trial(folder=output, **training))
         registered = client.add_model(
-            dataset=dataset,
-            inputs=pairs(inputs, "--input", str.strip),
-            image=image,
-            like=like,
-            source=source,
-            program=program,
-            requirements=requirements,
-            parameters=hyperparameters,
             name=name,
             organisation=organisation,
             metadata=values,
             visibility=visibility,
-            seconds=seconds,
-            memory=size(memory),
-            disk=size(disk, "--disk"),
-            cpus=cpus,
-            gpus=gpus,
             gpu_type=gpu_type,
-            allow_revoked=allow_revoked,
             translate=not no_translate,
             sign=sign,
-            progress=out.progress,
-            **selection,
+            **training,
         )
         if follow:
             if not out.as_json:

@@ -21,7 +21,11 @@ from polyshare.cli.output import Output, echo, following, style, with_json
     help="Destination folder.  [default: the asset's name]",
 )
 @click.option(
-    "--part", type=click.Choice(["main", "source", "report"]), default="main", show_default=True, help="Which files."
+    "--part",
+    type=click.Choice(["main", "source", "report"]),
+    default="main",
+    show_default=True,
+    help="Which files. The report has the log, and what a training saved.",
 )
 @click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset, and name them.")
 @with_json

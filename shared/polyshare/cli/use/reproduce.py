@@ -14,7 +14,7 @@ from polyshare.verify.migrated import migration
 _WORDS = {
     "MATCH": "the same bytes as registered",
     "MISMATCH": "other bytes than registered, on the same class of machine",
-    "DIFFERENT-ENVIRONMENT": "other bytes than registered, on another class of machine: this proves nothing",
+    "DIFFERENT-ENVIRONMENT": "other bytes than registered, under other conditions: this proves nothing",
 }
 
 
@@ -26,7 +26,8 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
     """Repeat a training on this machine, and compare the files with the registered ones.
 
     The inputs are verified, and the training runs in the same environment without network. Exit code 0: the same
-    bytes; 1: other bytes; 2: other bytes, but this machine differs from the first. --attest publishes it.
+    bytes; 1: other bytes; 2: other bytes, but this machine differs from the first, or the first run resumed from a
+    lost attempt. --attest publishes it.
     """
     from polyshare.client.trust.reproduce import reproduce as repeat
 
@@ -47,7 +48,7 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
         if found.first_checkpoint:
             echo(f"  the first checkpoint that differs: {found.first_checkpoint}")
         for name, difference in found.differs.items():
-            echo(f"  this machine differs in {name}: {difference}")
+            echo(f"  the first run differs in {name}: {difference}")
         echo(f"{style(found.outcome, fg=COLOURS[found.outcome], bold=True)}: {_WORDS[found.outcome]}")
         print_attestation(made)
 

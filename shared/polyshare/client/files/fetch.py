@@ -236,6 +236,7 @@ def _nothing(document: AssetDocument, part: str) -> str:
     if part != "main":
         return f"{document.id} has no {part} files"
     if document.state == "failed":
-        report = f"; its report: polyshare fetch {document.id} --part report" if document.report else ""
+        command = f"polyshare fetch {document.id} --part report"
+        report = f"; its report: {command}" if document.report and command not in str(document.reason) else ""
         return f"{document.id} has no files because its job failed: {document.reason}{report}"
     return f"{document.id} has no files yet, it is {document.state}: polyshare status {document.id} --follow"

@@ -24,6 +24,7 @@ from polyshare.domain.selection import Selection
 from polyshare.errors import Mismatch, NotFound
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.jobs.requirements import Lock
+from polyshare.sandbox.run import Wheel
 
 
 def register_packages(
@@ -45,15 +46,10 @@ def register_packages(
     document_of = document_of or partial(queries.document, connection)
     environment = _environment(connection, image)
     with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
-        installed, folder = Path(name, "installed"), Path(name, "packages")
-        folder.mkdir()
-        provided = Resolver(lines, environment, base, Path(name)).install(installed, progress.note)
-        with ThreadPoolExecutor(4) as pool:
-            packed = tuple(pool.map(lambda info: wheels.pack(info, folder), sorted(installed.glob("*.dist-info"))))
+        folder = Path(name, "packages")
+        packed = build_packages(lines, environment, base, folder, progress)
         if not packed:
             return None
-        lock = Lock(environment.python.rpartition(".")[0], environment.platform.partition("-")[0], provided, packed)
-        (folder / LOCK).write_bytes(msgspec.json.format(msgspec.json.encode(lock)))
         description = f"packages for {image.partition('@')[0]}: " + ", ".join(f"{w.name} {w.version}" for w in packed)
         progress.note(description)
         manifest = manifest_of(hash_sources(folder, Silent()))
@@ -74,6 +70,21 @@ def register_packages(
         if not is_equal(added.id):
             raise Mismatch(f"the registry has other packages under {added.id} than it received")
         return added.id
+
+
+def build_packages(
+    lines: Sequence[str], environment: Environment, base: Path, folder: Path, progress: Progress
+) -> tuple[Wheel, ...]:
+    """Make a new folder with the wheels that the environment lacks, and their lock. Raises Unresolvable."""
+    folder.mkdir()
+    with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
+        installed = Path(name, "installed")
+        provided = Resolver(lines, environment, base, Path(name)).install(installed, progress.note)
+        with ThreadPoolExecutor(4) as pool:
+            packed = tuple(pool.map(lambda info: wheels.pack(info, folder), sorted(installed.glob("*.dist-info"))))
+    lock = Lock(environment.python.rpartition(".")[0], environment.platform.partition("-")[0], provided, packed)
+    (folder / LOCK).write_bytes(msgspec.json.format(msgspec.json.encode(lock)))
+    return packed
 
 
 def _environment(connection: Connection, image: str) -> Environment:

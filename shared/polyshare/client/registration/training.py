@@ -22,6 +22,7 @@ from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.manifest import commitment
 from polyshare.domain.program import check_program
+from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
@@ -50,23 +51,41 @@ class Code:
     follow_links: bool
 
 
-def add_model(
-    connection: Connection, training: Training, code: Code, details: Details, progress: Progress
-) -> api.Registered:
-    """See `Client.add_model`."""
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """A training before anything is uploaded."""
+
+    request: api.RegisterModel  # without the new code and packages
+    details: Details
+    sources: list[Source]
+    requirements: Path | None  # the file to resolve
+    earlier: api.AssetDocument | None  # the model that supplied the defaults
+
+
+def plan(connection: Connection, training: Training, code: Code, details: Details, progress: Progress) -> Plan:
+    """Combine the user's choices with those of an earlier model. Raises Invalid."""
     requirements = training_packages.find(code.requirements, code.source, training.inputs, progress)
     sources = _hash_code(code, requirements, progress)
     defaults: dict[str, Any] = {}
-    earlier_root = None
-    if training.like is not None:
-        earlier = _earlier_model(connection, training.like, details)
+    earlier = None
+    if like := training.like or training.options.get("resume"):
+        earlier = _earlier_model(connection, like, details)
         defaults = request_of(connection.endpoint, earlier)
-        earlier_root = earlier.request.request["source"] if earlier.request else None
         details = _details_like(connection, earlier, details)
     request = _request(connection, training, details, defaults)
     if sources:
         check_program(request.program, {file.path for file in sources})
-    if requirements is not None:
+    return Plan(request, details, sources, requirements, earlier)
+
+
+def add_model(
+    connection: Connection, training: Training, code: Code, details: Details, progress: Progress
+) -> api.Registered:
+    """See `Client.add_model`."""
+    planned = plan(connection, training, code, details, progress)
+    request, details, sources, earlier = planned.request, planned.details, planned.sources, planned.earlier
+    earlier_root = earlier.request.request["source"] if earlier and earlier.request else None
+    if (requirements := planned.requirements) is not None:
         training_packages.add_packages(
             connection, request, requirements, progress, required=bool(code.requirements), signed=bool(details.sign)
         )
@@ -141,6 +160,8 @@ def _pin(connection: Connection, request: api.RegisterModel, source: str | None)
     if "@sha256:" not in request.image:
         request.image = resolve(request.image)
     named = dict(request.inputs) if request.dataset is None else {**request.inputs, "dataset": request.dataset}
+    if request.resume is not None:
+        named[RESUMED] = request.resume
     commitments = {}
     for channel, reference in named.items():
         document = checked_document(connection, reference)
@@ -149,7 +170,7 @@ def _pin(connection: Connection, request: api.RegisterModel, source: str | None)
             raise Conflict(f"{reference} has no files yet: a training can use it when it is finished")
         commitments[channel] = commitment(bytes.fromhex(content.salt), bytes.fromhex(content.root)).hex()
         named[channel] = document.id
-    request.dataset, request.inputs = named.pop("dataset", None), named
+    request.dataset, request.resume, request.inputs = named.pop("dataset", None), named.pop(RESUMED, None), named
     return training_root(
         {
             "environment": request.image,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import tempfile
 import warnings
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
 from os import PathLike
@@ -47,14 +47,11 @@ def add_packages(
     connection: Connection, request: RegisterModel, file: Path, progress: Progress, *, required: bool, signed: bool
 ) -> None:
     """Make the packages of a requirements file an input of the request. Raises Invalid only if they are `required`."""
-    progress.note(f"resolving {file}")
-    try:
-        found = requirements.read(file)
-        for note in found.notes:
-            progress.note(note)
-        packages = register_packages(
+
+    def register(lines: Sequence[str]) -> str | None:
+        return register_packages(
             connection,
-            found.lines,
+            lines,
             request.image,
             organisation=request.organisation,
             visibility=request.visibility or _default_visibility(connection, request),
@@ -62,6 +59,25 @@ def add_packages(
             document_of=partial(checked_document, connection) if signed else None,
             progress=progress,
         )
+
+    replace_packages(request, file, register, progress, required=required)
+
+
+def replace_packages(
+    request: RegisterModel,
+    file: Path,
+    resolve: Callable[[Sequence[str]], str | None],
+    progress: Progress,
+    *,
+    required: bool,
+) -> None:
+    """Replace the request's packages by the dataset that `resolve` returns for the file's lines, or by none."""
+    progress.note(f"resolving {file}")
+    try:
+        found = requirements.read(file)
+        for note in found.notes:
+            progress.note(note)
+        packages = resolve(found.lines)
     except Invalid as error:
         if required:
             raise Invalid(f"{file} can't be installed: {error.message}") from error
@@ -69,7 +85,7 @@ def add_packages(
         warning = f"{file} can't be installed, so the training runs {instead}: {error.message}"
         progress.note(f"warning: {warning}")
         if isinstance(progress, Silent):
-            warnings.warn(warning, stacklevel=4)  # the caller of Client.add_model
+            warnings.warn(warning, stacklevel=5)  # the caller of the Client's method
         return
     request.inputs.pop(PACKAGES, None)
     if packages is not None:

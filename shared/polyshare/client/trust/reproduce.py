@@ -3,32 +3,35 @@
 from __future__ import annotations
 
 import re
-import tempfile
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from polyshare.api import AssetDocument, Repeated
-from polyshare.domain.manifest import LIST
+from polyshare.client.local.job import LocalJob, local_job
+from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, outputs
-from polyshare.jobs.channels import channel_files
-from polyshare.sandbox.choose import choose
+from polyshare.jobs.record import START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH
-from polyshare.verify.document import DOCUMENT, files_of
+from polyshare.verify.document import files_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
 
 _STEP = re.compile(r"(?:checkpoint|ckpt|epoch|step)[-_=]?(\d+)")  # checkpoint-500/…, epoch=1-step=500.ckpt
+_RECORDED_START = "the registered inputs"
 
 
 @dataclass(frozen=True, slots=True)
 class Repetition:
-    """The outcome of a repeated training. Results can be compared only on machines of the same class."""
+    """The outcome of a repeated training. Results can be compared only on machines of the same class.
+
+    A run that resumed from a lost attempt is a class of its own: its repetition has to start at the beginning.
+    """
 
     outcome: Repeated
     files: dict[str, bool]  # by path, whether the bytes are the same
@@ -49,19 +52,19 @@ def reproduce(client: Client, ref: str | AssetDocument, cache: Path, say: Callab
     limits = Limits.from_json(build["limits"])
     if limits.gpus:
         raise Invalid(f"{document.id} was trained on a GPU: repeat it with polyshare model add --like {document.id}")
-    with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
-        layout = contract.Layout(Path(name) / "job")
-        layout.make()
-        channels = list(dict.fromkeys(_fetch(client, document, layout, Path(name))))
-        _run(document.request.request, layout, channels, limits, cache, say)
-        found = outputs.collect(layout.model, most_bytes=limits.disk_bytes)
-        mine = {entry.path: str(entry.digest) for entry in outputs.manifest(layout.model, found).entries}
+    with local_job(client) as job:
+        start = _fetch(job, document)
+        _run(job, document.request.request, limits, cache, say)
+        found = outputs.survey(job.layout.model, contract.MODEL, most_bytes=limits.disk_bytes)
+        if found.problems:
+            raise Conflict(f"the training fails here: {found.problems[0]}")
+        mine = {entry.path: str(entry.digest) for entry in outputs.manifest(job.layout.model, found.files).entries}
     theirs = {file.path: file.digest for file in files_of(document)}
     files = {path: mine.get(path) == theirs.get(path) for path in sorted({*mine, *theirs})}
     here = machine_class(limits.cpus)
-    differs = {
-        name: f"{value}, not {here.get(name)}" for name, value in build["class"].items() if value != here.get(name)
-    }
+    ours = {**here, START: start}
+    first = {START: _RECORDED_START, **build["class"]}
+    differs = {name: f"{value}, not {ours.get(name)}" for name, value in first.items() if value != ours.get(name)}
     outcome: Repeated
     if all(files.values()):
         outcome = MATCH
@@ -78,50 +81,33 @@ def _first_checkpoint(paths: Iterable[str]) -> str:
     return min((path for path in steps if steps[path]), key=lambda path: steps[path], default="")
 
 
-def _fetch(client: Client, document: AssetDocument, layout: contract.Layout, folder: Path) -> Iterator[str]:
-    """Download and verify the inputs. Yields the channel of each file."""
+def _fetch(job: LocalJob, document: AssetDocument) -> str:
+    """Download and verify the inputs. Returns what the repetition starts from."""
     known = {relative.address: relative for relative in document.lineage}
     own = known[document.address]
-    for number, (role, address) in enumerate(zip(own.roles, own.parents, strict=True)):
+    start = _RECORDED_START
+    for role, address in zip(own.roles, own.parents, strict=True):
         parent = known.get(address)
         if parent is None or parent.id is None:
             raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: ask its owner to share it")
-        client.fetch(parent.id, folder / str(number))
-        yield from _place(folder / str(number), role, own.roles, layout)
-    if document.source:
-        client.fetch(document, folder / "source", part="source")
-        (folder / "source").rename(layout.code)
+        if role != RESUMED:
+            job.add_input(role, parent.id, own.roles)
+        elif not job.add_checkpoints(parent.id):
+            start = "checkpoints that no run record names"
+    job.add_source(document)
+    return start
 
 
-def _place(folder: Path, role: str, roles: Collection[str], layout: contract.Layout) -> Iterator[str]:
-    """Move an input's files to its channels."""
-    found = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
-    paths = sorted(found - {DOCUMENT, LIST})  # in a manifest's order: the job had its channels in this order too
-    for channel, inner, path in channel_files(role, paths, str, roles):
-        target = layout.channel(channel) / inner
-        target.parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).rename(target)
-        yield channel
-
-
-def _run(
-    request: Mapping[str, Any],
-    layout: contract.Layout,
-    channels: list[str],
-    limits: Limits,
-    cache: Path,
-    say: Callable[[str], None],
-) -> None:
+def _run(job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path, say: Callable[[str], None]) -> None:
     """Run the training. Raises Conflict if it fails."""
-    reference = request["environment"]
     invocation = contract.Invocation(
         request.get("parameters") or {}, request.get("program"), request.get("contract", 1)
     )
     try:
-        prepared, sandbox = prepare(reference, cache, say), choose(reference)
-        run = contract.training(prepared, layout, invocation, channels, limits, layout.work / "run.log")
-        finished = sandbox.run(run)
+        finished = job.run(prepare(request["environment"], cache, say), invocation, limits)
     except (KeyError, TypeError) as error:
         raise Invalid(f"the training's request is malformed: {error!r}") from error
+    if finished.status == "cancelled":
+        raise KeyboardInterrupt
     if finished.status != "done":
         raise Conflict(f"the training fails here: {finished.reason}")

@@ -1,7 +1,8 @@
 """The steps of a job's workflow on a cluster: `python -m polyshare.jobs.argo.entrypoint STEP`.
 
 A training is place → fetch → run beside follow → publish. It survives the loss of any pod of ours: Argo repeats the
-step. An ingest is one step, `perform`; a translation is place → perform. The job and its token come in a Secret.
+step. If the run's pod is lost, publish uploads its checkpoints for the next attempt.
+An ingest is one step, `perform`; a translation is place → perform. The job and its token come in a Secret.
 Steps pass files to each other on the workflow's claim, in a folder that runs don't mount.
 Exit status: 0 continue; 3 this attempt has ended, or has reported its failure; anything else: repeat the step.
 """
@@ -14,23 +15,26 @@ import logging
 import os
 import sys
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 
 import httpx
 import msgspec
 
 from polyshare.domain.job import Job
+from polyshare.domain.saved import INTERRUPTED
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
-from polyshare.jobs.argo.follow import Disrupted, Outcome, follow, keep_log, with_last_lines
+from polyshare.jobs.argo.follow import Disrupted, NeverStarted, Outcome, end_lost_run, follow, keep_log, with_last_lines
 from polyshare.jobs.argo.kubernetes import JOBS, KubernetesApi
 from polyshare.jobs.argo.placement import find_node, size_claim
 from polyshare.jobs.argo.pod import Cluster, Volume, dumps, in_queue, manifest
 from polyshare.jobs.argo.sandbox import ClusterSandbox
+from polyshare.jobs.contract import GRACE_SECONDS
 from polyshare.jobs.remote import Remote, read_document
 from polyshare.jobs.reporter import Reporter
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Prepared, ignore_log
+from polyshare.sandbox.run import Finished, Prepared, ignore_log
 from polyshare.sandbox.supervision import scratch
 
 END, REPEAT = 3, 75  # exit statuses; 75 is EX_TEMPFAIL of sysexits.h
@@ -122,24 +126,41 @@ class Step:
     def follow(self, limits: Limits) -> bool:
         """Report on the run until it has ended. Output parameter: its outcome."""
         with Reporter(Remote(self._job, self._client)) as reporter:
-            outcome = follow(
-                self._api(),
-                self._run,
-                limits,
-                self._cluster.patience,
-                cancelled=reporter.fenced.is_set,
-                on_log=reporter.say,
-                on_stage=reporter.stage,
-                images=self._cluster.images,
-            )
+            try:
+                outcome = self._follow(limits, reporter)
+            except NeverStarted:
+                raise
+            except Disrupted as error:
+                reporter.stage(INTERRUPTED)
+                end_lost_run(self._api(), self._run, 2 * GRACE_SECONDS)
+                outcome = Outcome(Finished("failed", error.message, None, 0, 0, 0), is_lost=True)
         (self._out / "outcome.json").write_text(dumps(outcome.to_json()))
-        return outcome.finished.status != "cancelled"
+        return not reporter.fenced.is_set()
+
+    def _follow(self, limits: Limits, reporter: Reporter) -> Outcome:
+        outcome = follow(
+            self._api(),
+            self._run,
+            limits,
+            self._cluster.patience,
+            cancelled=reporter.fenced.is_set,
+            on_log=reporter.say,
+            on_stage=reporter.stage,
+            images=self._cluster.images,
+            stopping=reporter.stopping.is_set,
+        )
+        if not reporter.stopping.is_set():
+            return outcome
+        return replace(outcome, finished=replace(outcome.finished, status="cancelled", reason="it was cancelled"))
 
     def publish(self, outcome: Outcome) -> bool:
-        """Upload the run's results and report its outcome."""
+        """Upload the run's results and report its outcome. Raises Disrupted after the checkpoints of a lost run."""
         state = json.loads((self._root / "state.json").read_bytes())
         place = self._place()
         document = read_document(state["document"])
+        if outcome.is_lost:
+            steps.keep_checkpoints(self._job, self._client, place, document)
+            raise Disrupted(outcome.finished.reason)
         limits = Limits.from_json(document.limits)
         last = keep_log(self._api(), outcome.pod, steps.log_path(place.work), limits)
         machine = dict(outcome.machine)

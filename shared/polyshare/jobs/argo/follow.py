@@ -17,11 +17,12 @@ from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object
 from polyshare.jobs.argo.pod import OFFLINE, RUN
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log
+from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log, never
 from polyshare.sandbox.supervision.log import Log
 
 _POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's duration
 _CREATION = 180.0  # seconds within which the Job must exist
+_PASSED_DEADLINE = 1  # seconds
 _TAIL_BYTES = 16 * 1024
 _IMAGE_PROBLEMS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "InvalidImageName", "ErrImageNeverPull")
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
@@ -36,6 +37,10 @@ class Disrupted(Unavailable):
     """The cluster ended the run (eviction, drain, deletion): another attempt may succeed."""
 
 
+class NeverStarted(Disrupted):
+    """The run did not begin, so it has no new checkpoints."""
+
+
 @dataclass(frozen=True, slots=True)
 class Outcome:
     """The result of a run, its machine, and the pod that has its log."""
@@ -43,13 +48,14 @@ class Outcome:
     finished: Finished
     pod: str = ""
     machine: Mapping[str, str] = field(default_factory=dict)
+    is_lost: bool = False  # the cluster ended the run: another attempt continues from its checkpoints
 
     def to_json(self) -> dict[str, Any]:
-        return {"finished": asdict(self.finished), "pod": self.pod, "machine": dict(self.machine)}
+        return {"finished": asdict(self.finished), "pod": self.pod, "machine": dict(self.machine), "lost": self.is_lost}
 
     @classmethod
     def from_json(cls, document: Mapping[str, Any]) -> Outcome:
-        return cls(Finished(**document["finished"]), document["pod"], document["machine"])
+        return cls(Finished(**document["finished"]), document["pod"], document["machine"], document.get("lost", False))
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +77,11 @@ def follow(
     on_stage: Callable[[str], None] = ignore_log,
     is_bound: bool = True,
     images: str = "",
+    stopping: Callable[[], bool] = never,
 ) -> Outcome:
-    """Wait until Job `name` has ended, and end it when its time is up. Raises Disrupted if it must run again.
+    """Wait until Job `name` has ended. Raises Disrupted if it must run again.
+
+    When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, it is deleted.
 
     While it can't start, `on_log` gets the reason. After `patience` seconds it fails with that reason, or after a
     minute if no node could ever take it. It waits without limit for its turn in the cluster's queue, and for the image
@@ -80,7 +89,7 @@ def follow(
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     """
-    watch = _Watch(api, name, limits, patience, on_log, on_stage, is_bound, images, since=time.monotonic())
+    watch = _Watch(api, name, limits, patience, on_log, on_stage, is_bound, images, stopping, since=time.monotonic())
     answered = time.monotonic()
     while not cancelled():
         try:
@@ -109,6 +118,7 @@ class _Watch:
     on_stage: Callable[[str], None]
     is_bound: bool
     images: str
+    stopping: Callable[[], bool]
     since: float
     was_created: bool = False
     has_run: bool = False
@@ -151,7 +161,7 @@ class _Watch:
         if problem := _start_problem(self.api, self.name, pod, self.images):
             return self._await_start(pod, problem)
         if pod is not None:
-            _supervise(self.api, pod, self.limits, self.on_log)
+            _supervise(self.api, pod, self.limits, self.on_log, is_stopping=self.stopping())
         return None
 
     def _await_start(self, pod: Object | None, problem: _Problem) -> Outcome | None:
@@ -161,8 +171,19 @@ class _Watch:
             return None
         outcome = _give_up(self.api, self.name, problem.text, self.limits)
         if self.is_bound and _NO_NODE in outcome.finished.reason:
-            raise Disrupted(f"there is no more room where its volume is; {outcome.finished.reason}")
+            raise NeverStarted(f"there is no more room where its volume is; {outcome.finished.reason}")
         return outcome
+
+
+def end_lost_run(api: KubernetesApi, name: str, seconds: float) -> None:
+    """Delete the Job of a disrupted run, and wait up to `seconds` until its program has stopped writing."""
+    api.delete(JOBS, name)
+    until = time.monotonic() + seconds
+    while time.monotonic() < until:
+        pod = pod_of(api, name)
+        if pod is None or not _state(pod, RUN).get("running"):
+            return
+        time.sleep(_POLL)
 
 
 def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> str:
@@ -189,14 +210,16 @@ def with_last_lines(finished: Finished, last: str) -> Finished:
     return Finished("failed", reason, finished.exit_code, finished.seconds, 0, 0)
 
 
-def _supervise(api: KubernetesApi, pod: Object, limits: Limits, on_log: Callable[[str], None]) -> None:
-    """Report the log of a run that has started, and end the run if its time is up."""
+def _supervise(
+    api: KubernetesApi, pod: Object, limits: Limits, on_log: Callable[[str], None], *, is_stopping: bool
+) -> None:
+    """Report the log of a run that has started, and end the run if its time is up or it is stopping."""
     running = _state(pod, RUN).get("running")
     if not running:
         return
-    if time.time() - _time(running["startedAt"]) > limits.wall_seconds:
-        # The kubelet then ends the pod as for its deadline. A deleted pod would lose its log.
-        api.patch(PODS, pod["metadata"]["name"], {"spec": {"activeDeadlineSeconds": 1}})
+    if is_stopping or time.time() - _time(running["startedAt"]) > limits.wall_seconds:
+        # The kubelet then sends SIGTERM, and kills the pod after its grace. A deleted pod would lose its log.
+        api.patch(PODS, pod["metadata"]["name"], {"spec": {"activeDeadlineSeconds": _PASSED_DEADLINE}})
     on_log(_tail(api, pod["metadata"]["name"]))
 
 
@@ -228,9 +251,11 @@ def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits:
         return None
     phase = pod["status"].get("phase")
     if phase not in ("Succeeded", "Failed"):
-        if any(c["type"] == "DisruptionTarget" and c["status"] == "True" for c in _conditions(pod)):
+        if _is_disruption_target(pod):
             raise Disrupted(f"the cluster is ending the run's pod: {_disruption(pod)}")
         return None
+    if _is_out_of_time(pod) and _state(pod, RUN).get("running"):
+        return None  # the kubelet can report the phase before the grace is over
     name = pod["metadata"]["name"]
     first = _first_container(api, pod)
     machine = first if isinstance(first, dict) else {}
@@ -238,7 +263,8 @@ def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits:
     code = ended.get("exitCode")
     seconds = _time(ended["finishedAt"]) - _time(ended["startedAt"]) if ended.get("startedAt") else 0.0
     verdict: tuple[Status, str]
-    if phase == "Succeeded":
+    was_signalled = _is_out_of_time(pod) or _is_disrupted(pod)  # after SIGTERM, exit code 0 means no finished model
+    if phase == "Succeeded" and not was_signalled:
         verdict = "done", ""
     elif isinstance(first, str):
         verdict = "failed", f"it could not be started: {first}"
@@ -250,13 +276,12 @@ def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits:
 
 def _failure(pod: Object, ended: Object, limits: Limits) -> tuple[Status, str]:
     reason, message = pod["status"].get("reason"), str(pod["status"].get("message") or "")
-    if reason == "DeadlineExceeded":
+    if _is_out_of_time(pod):
         wall = f"{limits.wall_seconds:.0f} s"
         return "time", f"it ran longer than its limit of {wall}"
     if reason == "Evicted" and "exceed" in message:  # the pod's own limit; a node short of disk says otherwise
         return "disk", f"it wrote more than its limit of {limits.disk_bytes} bytes: {message.strip()}"
-    disrupted = "deletionTimestamp" in pod["metadata"] or any(c["type"] == "DisruptionTarget" for c in _conditions(pod))
-    if reason is not None or disrupted:
+    if reason is not None or _is_disrupted(pod):
         raise Disrupted(f"the cluster ended the run's pod: {_disruption(pod)}")
     if ended.get("reason") == "OOMKilled":
         return "memory", f"it used all of its memory; the limit is {limits.memory_bytes} bytes"
@@ -266,6 +291,20 @@ def _failure(pod: Object, ended: Object, limits: Limits) -> tuple[Status, str]:
         return "failed", f"its container could not be started: {problem}. {NO_PROGRAM}"
     signal = f"signal {code - 128}" if isinstance(code, int) and 128 < code < 160 else f"exit code {code}"
     return "failed", f"it ended with {signal}"
+
+
+def _is_out_of_time(pod: Object) -> bool:
+    """Whether the kubelet ends the pod for a deadline: that of its Job, or the one that `_supervise` sets."""
+    was_ended = pod.get("spec", {}).get("activeDeadlineSeconds") == _PASSED_DEADLINE
+    return bool(was_ended or pod["status"].get("reason") == "DeadlineExceeded")
+
+
+def _is_disrupted(pod: Object) -> bool:
+    return "deletionTimestamp" in pod["metadata"] or _is_disruption_target(pod)
+
+
+def _is_disruption_target(pod: Object) -> bool:
+    return any(c["type"] == "DisruptionTarget" and c["status"] == "True" for c in _conditions(pod))
 
 
 def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str) -> _Problem | None:

@@ -21,12 +21,12 @@ UID = 65532  # of runs and of our own steps: they share a claim, of which a run 
 GAPS = (
     "the kernel is shared with the node",
     "processes are bounded by the node's podPidsLimit only",
-    "model and output are bounded by the claim's size, and checked after the run",
+    "model, output and checkpoints are bounded by the claim's size, and checked after the run",
     "CPU time and peak memory are not measured",
     "system calls are filtered by the node's default profile, which may allow io_setup: all pods share its contexts",
 )
 _SHM = "/dev/shm"  # noqa: S108
-_GRACE = 5  # seconds between SIGTERM and SIGKILL
+_LEAST_GRACE = 5  # seconds between SIGTERM and SIGKILL
 _LONGEST = 14 * 86_400  # seconds, as in the workflow templates; the step `follow` enforces the run's own limit
 
 
@@ -73,7 +73,7 @@ def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str,
     labels = {**volume.labels, "polyshare.network": "none"}  # selected by infra/workflows/network.yaml
     spec: dict[str, Any] = {
         "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": _GRACE,
+        "terminationGracePeriodSeconds": max(_LEAST_GRACE, int(run.grace_seconds)),
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
         "hostname": "algo-1",

@@ -1,7 +1,8 @@
 """The local runner: `LocalRunner` writes jobs to a spool folder, and a daemon runs them.
 
 Start the daemon with `python -m polyshare.jobs.local --spool DIR --cache DIR`. Jobs can be submitted while it is down.
-If it is killed, its sandboxes are killed too, and the next daemon runs unfinished jobs again.
+If it is killed, its sandboxes are killed too, and the next daemon runs unfinished jobs again, from their
+checkpoints.
 """
 
 from polyshare.jobs.local.daemon import MOST_FAILURES, Daemon, main

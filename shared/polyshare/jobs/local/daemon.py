@@ -42,6 +42,7 @@ MOST_FAILURES = 3  # crashes of a job's process before the job fails
 _POLL = 0.1  # seconds between checks of the spool
 _REREAD = 10.0  # seconds between readings of a spool that has not changed
 _SLOWEST_RETRY = 60.0
+_NEXT_ATTEMPT = 600.0  # seconds within which the registry submits a job again, if it does
 _LATER = 75  # exit status for a retry: EX_TEMPFAIL of sysexits.h
 _FORK = get_context("fork")  # safe: the daemon has one thread
 _log = logging.getLogger("polyshare.runner")
@@ -82,6 +83,7 @@ class Daemon:
         self._entries: dict[str, Entry] = {}  # by file name
         self._running: dict[str, ForkProcess] = {}  # by spool name
         self._tries: dict[str, _Tries] = {}  # by spool name
+        self._orphaned: dict[Path, float] = {}  # folders of checkpoints without a job, and since when
 
     def run(self) -> None:
         """Run jobs until stop() is called. Raises Conflict if another daemon uses this spool."""
@@ -106,7 +108,7 @@ class Daemon:
                 one.join(timeout=30)
 
     def stop(self) -> None:
-        """Stop soon. Running jobs are killed and stay in the spool."""
+        """Stop soon. Running jobs are ended, and stay in the spool with their checkpoints."""
         self._ending = True
 
     def _clean(self) -> None:
@@ -117,6 +119,7 @@ class Daemon:
             if (self._spool / folder).is_dir():
                 scratch.remove(self._spool / folder)
             (self._spool / folder).mkdir(mode=0o700)
+        (self._spool / "checkpoints").mkdir(mode=0o700, exist_ok=True)
         for path in self._spool.glob(".new-*"):
             path.unlink(missing_ok=True)
 
@@ -134,6 +137,22 @@ class Daemon:
         idle = {core: ticks - before.get(core, 0) for core, ticks in self._idle_ticks.items()}
         for grant in self._schedule.admit(self._waiting(), idle, time.time()):
             self._start(grant, client)
+        self._remove_checkpoints()
+
+    def _remove_checkpoints(self) -> None:
+        """Remove the checkpoints of jobs that have left the spool without a result, and have not come back."""
+        unfinished, now = {entry.job.id for entry in self._entries.values()} | self._running_jobs(), time.monotonic()
+        folders = (folder for folder in (self._spool / "checkpoints").iterdir() if folder.name not in unfinished)
+        self._orphaned = {folder: self._orphaned.get(folder, now) for folder in folders}
+        for folder, since in self._orphaned.items():
+            if now - since > _NEXT_ATTEMPT:
+                try:
+                    scratch.remove(folder)
+                except Unavailable as error:
+                    _log.warning("job %s: %s", folder.name, error.message)
+
+    def _running_jobs(self) -> set[str]:
+        return {name.partition(".")[0] for name in self._running}
 
     def _waiting(self) -> list[Entry]:
         entries = list(read_entries(self._spool, known=self._entries))
@@ -142,11 +161,11 @@ class Daemon:
         for entry in entries:
             newest[entry.job.id] = max(entry.job.attempt, newest.get(entry.job.id, 0))
         waiting = []
+        running = self._running_jobs()  # the attempts at a job share its checkpoints, so they take turns
         for entry in entries:
-            name = entry.name
             if entry.job.attempt < newest[entry.job.id] or time.time() > entry.job.deadline:
                 entry.path.unlink(missing_ok=True)  # replaced or expired; a running job notices the missing file
-            elif name not in self._running and self._tries.get(name, _Tries()).again <= time.monotonic():
+            elif entry.job.id not in running and self._tries.get(entry.name, _Tries()).again <= time.monotonic():
                 waiting.append(entry)
         return waiting
 
@@ -198,6 +217,7 @@ class Daemon:
         die_with(parent)
         entry, name = grant.entry, grant.entry.name
         work, note = self._spool / "work" / name, self._spool / "running" / name
+        checkpoints = self._spool / "checkpoints" / entry.job.id
         tries = self._tries.get(name, _Tries())
 
         def cancelled() -> bool:
@@ -215,11 +235,13 @@ class Daemon:
                 gpus=grant.gpus,
                 spare_cores=grant.spare_cores,
                 capacity=Capacity(machine.usable_memory(), shutil.disk_usage(work).free),
+                checkpoints=checkpoints,
             )
             if entry.gpus > len(self._schedule.usable_gpus(entry)):
                 give_up(entry.job, client, place, self._lack_of_gpus(entry))
             elif tries.failures < MOST_FAILURES:
-                perform(entry.job, client, place, cancelled=cancelled)
+                if perform(entry.job, client, place, cancelled=cancelled):
+                    scratch.remove(checkpoints)
             else:
                 give_up(entry.job, client, place, f"the runner gave up after {MOST_FAILURES} tries: {tries.reason}")
             if self._ending:  # the daemon was stopped

@@ -7,30 +7,40 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import fail_asset
-from polyshare.catalogue.jobs import JobState, find_job, move_job
-from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.jobs import JobState, find_job, get_job, move_job
+from polyshare.catalogue.locks import lock_asset, lock_job
 from polyshare.catalogue.tables import jobs, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, State
 from polyshare.errors import Conflict
 from polyshare.operations.access import find_to_govern, note
 from polyshare.operations.jobs.results import fail
+from polyshare.operations.jobs.stopping import has_work_to_save, request_stop, stop_reason
 from polyshare.operations.uploads.lifecycle import drop
 
 
 def cancel(ports: Ports, caller: Caller, reference: str) -> str:
     """Cancel an upload, an ingest, a training or a translation; returns the asset's id.
 
-    The asset fails; its reason says who cancelled it. Raises Conflict if it is finished.
+    The asset fails; its reason says who cancelled it. A running training first saves its work: see `is_stopping`.
+    Raises Conflict if it is finished.
     """
     now, reason = ports.clock.now(), f"cancelled by {caller.subject}"
     with ports.catalogue.transaction() as connection:
         asset = find_to_govern(connection, caller, reference, now, unfinished=True)
         job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset.id))
+        if job is not None:
+            lock_job(connection, job.id)
+            job = get_job(connection, job.id)
         is_upload = asset.state == State.UPLOADING and (job is None or job.action is not Action.INGEST)
         if asset.state == State.REGISTERING or (not is_upload and (job is None or job.is_over or job.completion)):
             raise Conflict(f"{reference} is {asset.state}: there is nothing to cancel")
+        if stop_reason(connection, asset.id):  # a repeated request
+            return asset.id
         note(connection, caller, "cancel", asset, now)
+        if job is not None and has_work_to_save(connection, job):
+            request_stop(connection, job, reason, now)
+            return asset.id
         if not is_upload:
             outbox.append(connection, events.JOB_CANCELLED, subject=asset.id, ports=ports)
     if is_upload:
@@ -39,6 +49,13 @@ def cancel(ports: Ports, caller: Caller, reference: str) -> str:
     elif job is not None:
         fail(ports, job.id, reason)
     return asset.id
+
+
+def is_stopping(ports: Ports, asset: str) -> bool:
+    """Whether a cancelled training is still saving its work."""
+    with ports.catalogue.reading() as connection:
+        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset))
+        return job is not None and not job.is_over and stop_reason(connection, asset) is not None
 
 
 def abandon(ports: Ports, upload: str, reason: str) -> bool:

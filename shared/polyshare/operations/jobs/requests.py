@@ -24,9 +24,12 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
+from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.jobs.channels import CODE, channel_files, shadowed
 from polyshare.operations.access import note_reader, requester
+from polyshare.operations.jobs import checkpoints
+from polyshare.operations.jobs.stopping import last_stage, stop_reason
 from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import readable, standing
 from polyshare.operations.uploads.blobs import key_of, parts_key
@@ -38,9 +41,10 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
     """Mark a job as started and return its document. Raises Unauthenticated, or Conflict if the attempt has ended."""
     with ports.catalogue.transaction() as connection:
         lock_job(connection, job)
-        row = _authorised(connection, ports, job, token, attempt)
+        row = authorised(connection, ports, job, token, attempt)
         asset = get_asset(connection, row.asset)
-        is_first = _last_stage(connection, asset, "queued", "started") != "started"  # several steps can begin it
+        begun = last_stage(connection, asset.id, stages.c.stage.in_(("queued", "started")))
+        is_first = begun != "started"  # several steps can begin it
         _advance(connection, ports, row, asset, "started")
         inputs = [] if row.action is Action.INGEST else readable_inputs(connection, row, asset, ports.clock.now())
         for parent, _ in inputs:
@@ -49,6 +53,9 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         channels = channels_of(connection, ports, row, asset)
         left_out = _shadowed(connection, inputs)
         estimates = job_limits.estimates(connection, asset.id)
+    resumed_from = next((parent.id for parent, role in inputs if role == RESUMED), "")
+    if lost := _lost_checkpoints(ports, row, asset):
+        channels[RESUMED], resumed_from = lost, LOST_ATTEMPT
     request = asset.request or {}
     document = JobDocument(
         job=job,
@@ -67,6 +74,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         inputs=inputs_of(request),
         channels={name: [_item_json(ports, item) for item in items] for name, items in channels.items()},
         shadowed=left_out,
+        resumed_from=resumed_from,
         traceparent=row.traceparent or "",
     )
     if row.action is Action.TRANSLATE:
@@ -79,11 +87,13 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
 def sign_inputs(ports: Ports, job: str, token: str, body: AskInputUrls) -> list[SignedUrl]:
     """Signed GET URLs of the job's inputs. The URL of an inbox object is valid only for the listed version."""
     with ports.catalogue.reading() as connection:
-        row = _authorised(connection, ports, job, token, None)
+        row = authorised(connection, ports, job, token, None)
         if row.inbox is not None:
             return [_sign_inbox(ports, row.inbox, wanted) for wanted in body.files]
         asset = get_asset(connection, row.asset)
         channels = channels_of(connection, ports, row, asset)
+    if any(wanted.channel == RESUMED for wanted in body.files) and (lost := _lost_checkpoints(ports, row, asset)):
+        channels[RESUMED] = lost
     known = {(name, item["path"]): item for name, items in channels.items() for item in items}
     signed = []
     for wanted in body.files:
@@ -106,23 +116,24 @@ def _sign_inbox(ports: Ports, inbox: Inbox, wanted: InputFile) -> SignedUrl:
     return SignedUrl(request.url, dict(request.headers))
 
 
-def progress(ports: Ports, job: str, token: str, body: JobProgress) -> None:
-    """Record a job's stage and log. Raises Conflict if the job should stop."""
+def progress(ports: Ports, job: str, token: str, body: JobProgress) -> bool:
+    """Record a job's stage and log. Returns whether it must save its work and end. Raises Conflict if it has ended."""
     with ports.catalogue.transaction() as connection:
         lock_job(connection, job)
-        row = _authorised(connection, ports, job, token, body.attempt)
+        row = authorised(connection, ports, job, token, body.attempt)
         asset = get_asset(connection, row.asset)
         if asset.erased is not None:
             raise Conflict(f"{asset.id} was erased: stop the job")
         _advance(connection, ports, row, asset, body.stage)
         if body.log_tail:
             connection.execute(jobs.update().where(jobs.c.id == job).values(log_tail=body.log_tail))
+        return stop_reason(connection, asset.id) is not None
 
 
 def sign_outputs(ports: Ports, job: str, token: str, body: AskOutputUrls) -> list[SignedUrl | None]:
     """Signed PUT URLs for the parts of the job's outputs; None for parts that are already uploaded."""
     with ports.catalogue.reading() as connection:
-        row = _authorised(connection, ports, job, token, None)
+        row = authorised(connection, ports, job, token, None)
         asset = get_asset(connection, row.asset)
     upload = upload_of(row)
     wanted: list[Wanted | None] = []
@@ -191,6 +202,10 @@ def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset)
     inputs = readable_inputs(connection, row, asset, ports.clock.now())
     roles = [role for _, role in inputs]
     for parent, role in inputs:
+        if role == RESUMED:
+            report = _items(connection, parent.id, "report")
+            channels[role] = [item for item in report if item["path"].startswith(SAVED_CHECKPOINTS)]
+            continue
         items = _items(connection, parent.id, "result" if parent.kind in (Kind.MODEL, Kind.TRANSLATION) else "content")
         if any(item["path"] == LIST for item in items):
             channels[role] = items
@@ -222,6 +237,12 @@ def part_digests(ports: Ports, key: str) -> list[str]:
     return decoding.decode(ports.store().get(Bucket.BLOBS, parts_key(key)), list[str])
 
 
+def _lost_checkpoints(ports: Ports, row: Job, asset: Asset) -> list[dict[str, Any]]:
+    """The checkpoints of an earlier attempt, like `_items`. They replace those of a model that the job resumes."""
+    kept = checkpoints.newest(ports, asset.organisation, uploads_of(row)[:-1])
+    return [{**item.entry.to_json(), "key": item.key} for item in kept]
+
+
 def _items(connection: sa.Connection, asset: str, part: str) -> list[dict[str, Any]]:
     rows = connection.execute(
         sa.select(files).where(files.c.asset == asset, files.c.part == part).order_by(files.c.position)
@@ -243,13 +264,8 @@ def _item_json(ports: Ports, item: dict[str, Any]) -> dict[str, Any]:
     return shown
 
 
-def _last_stage(connection: sa.Connection, asset: Asset, *among: str) -> str | None:
-    query = sa.select(stages.c.stage).where(stages.c.asset == asset.id).order_by(stages.c.row.desc()).limit(1)
-    return connection.scalar(query.where(stages.c.stage.in_(among)) if among else query)
-
-
 def _advance(connection: sa.Connection, ports: Ports, row: Job, asset: Asset, stage: str) -> None:
-    last = _last_stage(connection, asset)
+    last = last_stage(connection, asset.id, stages.c.stage != STOPPING)
     if last == "waiting" and stage in ("started", "preparing"):
         stage = last  # still waiting: it only checked again
     state = {"publishing": JobState.PUBLISHING, "waiting": JobState.QUEUED}.get(stage, JobState.RUNNING)
@@ -260,7 +276,8 @@ def _advance(connection: sa.Connection, ports: Ports, row: Job, asset: Asset, st
         connection.execute(stages.insert().values(asset=asset.id, stage=stage[:32], at=ports.clock.now()))
 
 
-def _authorised(connection: sa.Connection, ports: Ports, job: str, token: str, attempt: int | None) -> Job:
+def authorised(connection: sa.Connection, ports: Ports, job: str, token: str, attempt: int | None) -> Job:
+    """As `authenticate`. Raises Conflict if the job has ended, or if `attempt` is not its current one."""
     row = authenticate(connection, ports, job, token)
     if row.completion is not None or row.state not in STARTED:
         raise Conflict(f"job {job} has ended")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import Any
 
@@ -12,7 +13,7 @@ import rfc8785
 import sqlalchemy as sa
 
 from polyshare import events
-from polyshare.api import CompleteJob, File
+from polyshare.api import CompleteJob, File, KeepCheckpoints
 from polyshare.catalogue import outbox, search
 from polyshare.catalogue.assets import Asset, JobResult, fail_asset, get_asset, move_asset
 from polyshare.catalogue.jobs import STARTED, Job, JobState, get_job, move_job
@@ -23,6 +24,7 @@ from polyshare.domain.assets import Action, State
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
+from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, with_fetch_advice
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import COMPLETED, FAILED
@@ -30,7 +32,9 @@ from polyshare.operations import journal
 from polyshare.operations.documents import files_document
 from polyshare.operations.inbox.history import is_replaced
 from polyshare.operations.inbox.withdrawals import follow_withdrawals
-from polyshare.operations.jobs.requests import authenticate, inputs_of, upload_of, uploads_of
+from polyshare.operations.jobs import checkpoints
+from polyshare.operations.jobs.requests import authenticate, authorised, inputs_of, upload_of, uploads_of
+from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.register import acknowledge, freeze, write_files
 from polyshare.operations.uploads.blobs import Stored
@@ -44,6 +48,20 @@ _END = {Action.TRAIN: State.TRAINED, Action.TRANSLATE: State.TRANSLATED}  # jobs
 
 class _Replaced(Exception):
     """A later upload of the same folder was registered first."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Ending:
+    """The stored files of a job that has ended. It has failed if there is a reason."""
+
+    results: list[Stored]
+    reports: list[Stored]
+    reason: str | None = None
+
+    def stopped(self, reason: str) -> _Ending:
+        """The ending of a cancelled training. If it finished before it noticed, its model is only a saved one."""
+        saved = [replace(item, entry=replace(item.entry, path=SAVED_MODEL + item.entry.path)) for item in self.results]
+        return _Ending([], sorted([*self.reports, *saved], key=lambda item: item.entry.path.encode()), reason)
 
 
 def complete(ports: Ports, job: str, token: str, body: CompleteJob) -> None:
@@ -69,6 +87,17 @@ def complete(ports: Ports, job: str, token: str, body: CompleteJob) -> None:
         else:
             raise Invalid(f"a job to {row.action} can't have the outcome {body.outcome[:50]!r}")
     finish(ports, job)
+
+
+def keep_checkpoints(ports: Ports, job: str, token: str, body: KeepCheckpoints) -> None:
+    """Accept the checkpoints of an attempt whose run was lost. Raises Conflict for missing files, Invalid."""
+    with ports.catalogue.reading() as connection:
+        row = authorised(connection, ports, job, token, body.attempt)
+        asset = get_asset(connection, row.asset)
+    if row.action is not Action.TRAIN or not all(file.path.startswith(SAVED_CHECKPOINTS) for file in body.files):
+        raise Invalid(f"only trainings have checkpoints, and their paths start with {SAVED_CHECKPOINTS}")
+    if stored := _collected(ports, row, asset, body.files):
+        checkpoints.write_list(ports, asset.organisation, upload_of(row), stored)
 
 
 def fail(ports: Ports, job: str, reason: str) -> None:
@@ -174,7 +203,7 @@ def _accept_result(ports: Ports, row: Job, asset: Asset, body: CompleteJob, dige
         raise Invalid("a completed job has at least one output file")
     _check_inputs(asset, body.run)
     results, reports = (_collected(ports, row, asset, listed) for listed in (body.files, body.report))
-    _accept(ports, row, asset, body, digest, COMPLETED, results, reports)
+    _accept(ports, row, asset, body, digest, _Ending(results, reports))
 
 
 def _accept_failure(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes) -> None:
@@ -187,7 +216,10 @@ def _accept_failure(ports: Ports, row: Job, asset: Asset, body: CompleteJob, dig
             announce(connection, ports, "failed", [asset.id])
             connection.execute(jobs.update().where(jobs.c.id == row.id).values(completion=digest))
         return
-    _accept(ports, row, asset, body, digest, FAILED, [], _collected(ports, row, asset, body.report), reason)
+    reports = _collected(ports, row, asset, body.report)
+    if not reports and row.action is Action.TRAIN:  # its program did not run again after a lost attempt
+        reports = checkpoints.newest(ports, asset.organisation, uploads_of(row))
+    _accept(ports, row, asset, body, digest, _Ending([], reports, reason))
 
 
 def _accept_ingest(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes) -> None:
@@ -226,42 +258,32 @@ def _was_accepted(connection: sa.Connection, row: Job, body: CompleteJob, digest
     return False
 
 
-def _accept(
-    ports: Ports,
-    row: Job,
-    asset: Asset,
-    body: CompleteJob,
-    digest: bytes,
-    outcome: int,
-    results: list[Stored],
-    reports: list[Stored],
-    reason: str | None = None,
-) -> None:
+def _accept(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes, ending: _Ending) -> None:
     """Store a result with its salts. It does not change afterwards."""
     if FORMER_ADDRESS in body.metadata:
         raise Invalid(f"the metadata field {FORMER_ADDRESS} is set by the registry: leave it out")
-    manifest = Manifest.of(item.entry for item in results)
     try:
         provenance = sha256(rfc8785.dumps(body.run)).digest()
     except rfc8785.CanonicalizationError as error:
         raise Invalid(f"the run record has no canonical JSON form: {error}") from error
-    fields = {
-        **body.metadata,
-        "outcome": body.outcome,
-        "files": len(manifest.entries),
-        "bytes": manifest.size,
-    }
-    if reason:
-        fields["reason"] = reason
     with ports.catalogue.transaction() as connection:
         if _was_accepted(connection, row, body, digest):
             return
+        metadata = body.metadata
+        if stopped := stop_reason(connection, asset.id):  # read under the job's lock, which `cancel` takes too
+            ending, metadata = ending.stopped(stopped), {}
+        manifest = Manifest.of(item.entry for item in ending.results)
+        fields = {**metadata, "outcome": body.outcome, "files": len(manifest.entries), "bytes": manifest.size}
+        reason = ending.reason
+        if reason:
+            reason = with_fetch_advice(reason, asset.id, [item.entry.path for item in ending.reports])
+            fields |= {"outcome": "failed", "reason": reason}
         move_job(connection, row.id, JobState.PUBLISHING, completion=digest)
         move_asset(
             connection,
             asset.id,
             State.PUBLISHING,
-            outcome=outcome,
+            outcome=FAILED if reason else COMPLETED,
             reason=reason,
             result_salt=ports.random.bytes(32),
             result_root=manifest.content_root,
@@ -269,9 +291,9 @@ def _accept(
             run=body.run,
             provenance=provenance,
         )
-        search.index(connection, asset.id, body.metadata)
-        write_files(connection, asset.id, "result", results)
-        write_files(connection, asset.id, "report", reports)
+        search.index(connection, asset.id, metadata)
+        write_files(connection, asset.id, "result", ending.results)
+        write_files(connection, asset.id, "report", ending.reports)
 
 
 def _collected(ports: Ports, row: Job, asset: Asset, listed: list[File]) -> list[Stored]:

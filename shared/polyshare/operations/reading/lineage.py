@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import DisclosedField, Lineage, Relative, RelativeResult
 from polyshare.catalogue.assets import Asset, find_assets, read_asset
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.operations.access import find
@@ -76,7 +77,13 @@ def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float
                 level.append(row.id)
         if not level:
             break
-    return _relatives(connection, caller, found)
+    own, *ancestors = _relatives(connection, caller, found)
+    return [own, *map(_as_ancestor, ancestors)]
+
+
+def _as_ancestor(relative: Relative) -> Relative:
+    """A failed training is an ancestor by its checkpoints. Its result has no files, and verifiers would refute it."""
+    return msgspec.structs.replace(relative, result=None) if relative.state == State.FAILED else relative
 
 
 def _relatives(connection: sa.Connection, caller: Caller, found: Sequence[tuple[Asset, bool]]) -> list[Relative]:

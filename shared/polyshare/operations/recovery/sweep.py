@@ -11,7 +11,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.catalogue.assets import read_asset
-from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobState
+from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobState, read_job
 from polyshare.catalogue.tables import (
     assets,
     idempotency,
@@ -25,7 +25,7 @@ from polyshare.catalogue.tables import (
 )
 from polyshare.context import Ports
 from polyshare.domain.assets import State
-from polyshare.domain.job import RunState
+from polyshare.domain.job import RunnerState, RunState
 from polyshare.errors import PolyshareError
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
@@ -33,6 +33,7 @@ from polyshare.operations.inbox import drops, status
 from polyshare.operations.jobs.attempts import ATTEMPTS, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
+from polyshare.operations.jobs.stopping import is_overdue, stop_reason
 from polyshare.operations.registration.register import acknowledge
 from polyshare.operations.webhooks.queue import wake_webhooks
 
@@ -143,14 +144,16 @@ def _recover_jobs(ports: Ports) -> None:
 
     def recover(row: sa.Row[tuple[object, ...]]) -> None:
         state = ports.runner().state(row.id)
-        is_silent = row.last_report <= now - _SILENT_SECONDS
-        if state is not None and state.state is RunState.QUEUED and row.deadline > now:
+        with ports.catalogue.reading() as connection:
+            overdue, stopped = is_overdue(connection, read_job(row), now), stop_reason(connection, row.asset)
+        if not overdue and _may_report(row, state, now):
             return
-        if state is not None and state.state is RunState.RUNNING and (not is_silent or row.deadline > now):
-            return
-        if state is not None and state.state is RunState.GONE and not is_silent:
-            return  # its report may be on its way
-        if row.attempt >= ATTEMPTS:
+        if stopped:
+            ports.runner().cancel(row.id)
+            fail(ports, row.id, stopped)
+        elif row.attempt >= ATTEMPTS:
+            if overdue:
+                ports.runner().cancel(row.id)
             detail = state.detail if state else ""
             if row.log_tail.startswith("waiting: "):
                 detail = row.log_tail.strip()
@@ -160,6 +163,18 @@ def _recover_jobs(ports: Ports) -> None:
             start(ports, row.id, lost=row.attempt)
 
     _each(ports, _rows(ports, started, jobs.c.id), recover)
+
+
+def _may_report(job: sa.Row[tuple[object, ...]], state: RunnerState | None, now: float) -> bool:
+    """Whether the current attempt of a job can still report its result."""
+    if state is None:
+        return False
+    is_silent, is_in_time = job.last_report <= now - _SILENT_SECONDS, bool(job.deadline > now)
+    if state.state is RunState.QUEUED:
+        return is_in_time
+    if state.state is RunState.RUNNING:
+        return is_in_time or not is_silent
+    return not is_silent  # its report may be on its way
 
 
 def _anchor_pending(ports: Ports) -> None:

@@ -184,6 +184,8 @@ def _claim_key(connection: sa.Connection, entry: Mapping[str, Any]) -> str | Non
 def _fingerprint(declaration: Declaration, organisation: str) -> bytes:
     request = msgspec.structs.asdict(declaration.registration)
     request["visibility"] = request["visibility"] or Visibility.ORGANISATION  # as in the keys of format 2
+    if request.get("resume") is None:  # as in the keys of format 3
+        request.pop("resume", None)
     content = {"files": None, "source": None, "manifest": declaration.manifest.content_root.hex()}
     return sha256(msgspec.json.encode({**request, **content, "kind": declaration.kind, "for": organisation})).digest()
 
@@ -215,7 +217,14 @@ def commitment_of(asset: Asset) -> str:
 
 
 def usable_parent(
-    connection: sa.Connection, caller: Caller, reference: str, kind: Kind | None, now: float, allow_revoked: bool
+    connection: sa.Connection,
+    caller: Caller,
+    reference: str,
+    kind: Kind | None,
+    now: float,
+    allow_revoked: bool,
+    *,
+    allow_failed: bool = False,
 ) -> Asset:
     parent = find(connection, caller, reference, now)
     if kind is not None and parent.kind != kind:
@@ -223,6 +232,6 @@ def usable_parent(
     check_content(parent, reference, allow_revoked=True)
     if parent.revoked is not None and not allow_revoked:
         raise Conflict(f"{reference} is revoked ({parent.revocation_reason}): use another, or set allow_revoked")
-    if parent.state == State.FAILED:
+    if parent.state == State.FAILED and not allow_failed:
         raise Conflict(f"{reference} is {parent.state}: it can be used when it is registered")
     return parent

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import platform
 
 import sqlalchemy as sa
 
@@ -11,7 +10,7 @@ from polyshare.api import Environment
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
-from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.errors import Conflict, NotFound
 from polyshare.settings import Settings
 from polyshare.transport.destinations import Destinations
 
@@ -76,11 +75,6 @@ def _check_image(pinned: str, prefix: str, registries: str) -> None:
 
 def describe(image: str) -> Environment:
     """Raises Invalid or NotFound. Jobs have the platform of the functions: the same machine, or the same base image."""
-    from polyshare.sandbox.environment import omitted, versions
+    from polyshare.jobs.packages import describe_here
 
-    if not image.startswith("uv:"):
-        raise Invalid("only uv: environments take packages: set image to one, such as uv:sklearn")
-    glibc = int((platform.libc_ver()[1] or "2.28").split(".")[1])
-    known = max((minor for minor in (28, *range(31, 41)) if minor <= glibc), default=17)  # to uv
-    target = f"{platform.machine()}-manylinux_2_{known}"
-    return Environment(platform.python_version(), target, versions(image), omitted(image))
+    return describe_here(image)

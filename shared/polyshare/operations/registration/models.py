@@ -13,13 +13,16 @@ from polyshare.api import (
     Uploading,
 )
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, Action, Caller, Kind
+from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
 from polyshare.domain.metadata import check_fields
+from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_program
+from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Invalid, PolyshareError
-from polyshare.jobs.channels import PACKAGES
-from polyshare.jobs.contract import REVISION
+from polyshare.jobs.channels import check_channels
+from polyshare.jobs.contract import CHECKPOINTS, REVISION
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
     Declaration,
@@ -30,6 +33,7 @@ from polyshare.operations.registration.declare import (
     usable_parent,
 )
 from polyshare.operations.registration.environments import pin
+from polyshare.operations.rule import readable
 from polyshare.settings import Settings
 
 _MAX_PARAMETERS = 200
@@ -93,13 +97,7 @@ def _gpu_type(settings: Settings, body: RegisterModel) -> dict[str, str]:
 
 def _inputs(connection: sa.Connection, caller: Caller, body: RegisterModel, now: float) -> dict[str, Asset]:
     """The inputs of a training by channel. The channel `dataset` stands for the folders of a dataset."""
-    reserved = {"dataset", "model", "code"} & body.inputs.keys()
-    if reserved:
-        raise Invalid(f"the channel {reserved.pop()!r} is reserved: choose another name, such as train or base")
-    if body.dataset is None and not body.inputs.keys() - {PACKAGES}:
-        raise Invalid("a training needs a dataset or other inputs")
-    if body.dataset is not None and "train" in body.inputs:
-        raise Invalid("the dataset has the channel train: pass either a dataset or the input train")
+    check_channels(body.inputs, has_dataset=body.dataset is not None)
     found = {}
     if body.dataset is not None:
         found["dataset"] = usable_parent(connection, caller, body.dataset, Kind.DATASET, now, body.allow_revoked)
@@ -110,7 +108,35 @@ def _inputs(connection: sa.Connection, caller: Caller, body: RegisterModel, now:
         if parent.id in {other.id for other in found.values()}:
             raise Invalid(f"{reference} is given for two channels: pass it once")
         found[channel] = parent
+    if body.resume is not None:
+        found[RESUMED] = _resumed(connection, caller, body.resume, now, body.allow_revoked)
+        if sum(parent.id == found[RESUMED].id for parent in found.values()) > 1:
+            raise Invalid(f"{body.resume} is an input too: resume from it, or pass it as an input")
     return found
+
+
+def _resumed(connection: sa.Connection, caller: Caller, reference: str, now: float, allow_revoked: bool) -> Asset:
+    """The model whose checkpoints a training starts with. It may have failed. Raises Conflict if it has none."""
+    model = usable_parent(connection, caller, reference, None, now, allow_revoked, allow_failed=True)
+    if model.kind != Kind.MODEL:
+        raise Invalid(f"{reference} was not trained here: only a training can be resumed")
+    _check_version(connection, caller, reference, model, now)
+    if model.state not in (State.TRAINED, State.FAILED):
+        raise Conflict(f"{reference} is {model.state}: it can be resumed when it has ended")
+    saved = files.c.asset == model.id, files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)
+    if not connection.scalar(sa.select(sa.exists().where(*saved))):
+        raise Conflict(f"{reference} left no checkpoints in {CHECKPOINTS}: train it anew, with --like {reference}")
+    return model
+
+
+def _check_version(connection: sa.Connection, caller: Caller, reference: str, model: Asset, now: float) -> None:
+    """A plain name means its newest usable version. Raises Invalid if the caller may mean a later one that failed."""
+    if is_address(reference) or "@" in reference or Reference.parse(reference).name is None:
+        return
+    named = assets.c.organisation == model.organisation, assets.c.name == model.name
+    newest = connection.scalar(sa.select(sa.func.max(assets.c.version)).where(*named, readable(caller, now)))
+    if newest != model.version:
+        raise Invalid(f"name the version to resume, such as {reference}@{newest} or {reference}@{model.version}")
 
 
 def _parameters(parameters: dict[str, Any]) -> dict[str, Any]:

@@ -121,7 +121,8 @@ class Purge:
         translations = sa.select(parents.c.asset).where(parents.c.parent.in_(children))
         readers = sa.or_(jobs.c.asset == asset.id, jobs.c.asset.in_(children), jobs.c.asset.in_(translations))
         its_jobs = set(connection.scalars(sa.select(jobs.c.id).where(readers)))
-        found += [path for path in self._layout.runner.glob("work/*") if path.stem in its_jobs]
+        for folders in ("work/*", "checkpoints/*"):
+            found += [path for path in self._layout.runner.glob(folders) if path.stem in its_jobs]
         ingest = ["inbox files that an ingest reads"] if is_ingested_again(connection, asset.id) else []
         return sorted(str(path.relative_to(data)) for path in found) + ingest
 

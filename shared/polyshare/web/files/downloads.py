@@ -23,7 +23,10 @@ _POLL_SECONDS = 0.5
 
 class FileQuery(Query, frozen=True):
     part: Annotated[
-        str, documented("the asset's files, its training code, or its job's logs", enum=["main", "source", "report"])
+        str,
+        documented(
+            "the asset's files, its training code, or its job's logs and saved files", enum=["main", "source", "report"]
+        ),
     ] = "main"
 
 

@@ -1,0 +1,31 @@
+"""The outcome of model add --trial."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import TYPE_CHECKING
+
+from polyshare.cli.document import print_data_report
+from polyshare.cli.output import Output, echo, fields, style
+from polyshare.domain.metadata import DATA_REPORT
+
+if TYPE_CHECKING:
+    from polyshare.client.local.trial import Trial
+
+
+def answer_trial(out: Output, trial: Trial) -> int:
+    """Print a trial's outcome. Returns exit code 1 if it failed."""
+
+    def print_text() -> None:
+        fields([(name, value) for name, value in sorted(trial.metadata.items()) if name != DATA_REPORT])
+        print_data_report(trial.metadata.get(DATA_REPORT, "").splitlines())
+        for warning in trial.warnings:
+            echo(style(f"warning: {warning}", fg="yellow"))
+        if trial.succeeded:
+            echo(style("the trial succeeded", fg="green", bold=True))
+        else:
+            echo(f"{style('the trial failed', fg='red', bold=True)}: {trial.reason}")
+        echo(f"nothing was registered; its files are in {trial.folder}")
+
+    out.answer({**asdict(trial), "folder": str(trial.folder)}, print_text)
+    return 0 if trial.succeeded else 1

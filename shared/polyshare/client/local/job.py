@@ -1,0 +1,114 @@
+"""A training in temporary folders of this machine, with verified inputs from the registry."""
+
+from __future__ import annotations
+
+import tempfile
+import threading
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from polyshare.api import AssetDocument
+from polyshare.domain.manifest import LIST
+from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
+from polyshare.errors import Conflict, Mismatch
+from polyshare.jobs import contract
+from polyshare.jobs.channels import channel_files
+from polyshare.jobs.record import checkpoints_of
+from polyshare.jobs.saved import checkpoints_root
+from polyshare.sandbox import gpus
+from polyshare.sandbox.choose import choose
+from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import Finished, Prepared, ignore_log
+from polyshare.sandbox.supervision import scratch
+from polyshare.verify.document import DOCUMENT, manifest_of
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
+
+
+@contextmanager
+def local_job(client: Client) -> Iterator[LocalJob]:
+    """A job without inputs. Its folders are removed afterwards."""
+    folder = Path(tempfile.mkdtemp(prefix="polyshare-"))
+    try:
+        yield LocalJob(client, folder)
+    finally:
+        scratch.remove(folder)
+
+
+class LocalJob:
+    """Add its inputs, run it, and read its outputs in `layout`."""
+
+    def __init__(self, client: Client, folder: Path) -> None:
+        self._client = client
+        self._downloads = folder / "downloads"
+        self.layout = contract.Layout(folder / "job")
+        self.log = self.layout.work / "run.log"
+        self.channels: list[str] = []
+        self.layout.make()
+
+    def add_input(self, role: str, ref: str | AssetDocument, roles: Collection[str]) -> None:
+        """Download and verify an asset, and move its files to its channels. `roles` are those of all inputs."""
+        folder = self._downloads / self.layout.channel(role).name  # which refuses an invalid name
+        self._client.fetch(ref, folder)
+        found = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
+        paths = sorted(found - {DOCUMENT, LIST})  # in a manifest's order, which gives a job the order of its channels
+        for channel, inner, path in channel_files(role, paths, str, roles):
+            target = self.layout.channel(channel) / inner
+            target.parent.mkdir(parents=True, exist_ok=True)
+            (folder / path).rename(target)
+            if channel not in self.channels:
+                self.channels.append(channel)
+
+    def add_source(self, model: AssetDocument) -> None:
+        """Download the training code of a model, if it has any."""
+        if model.source:
+            self._client.fetch(model, self.layout.code, part="source")
+
+    def add_checkpoints(self, ref: str) -> bool:
+        """Download a model's checkpoints. Returns whether its run record, and so the ledger, vouches for them.
+
+        Raises Conflict if it has none, and Mismatch if its run record names others.
+        """
+        model = self._client.checked_document(ref)
+        root = checkpoints_root(manifest_of(model.report).entries)
+        if not root or model.result is None:
+            raise Conflict(f"{ref} left no checkpoints in {contract.CHECKPOINTS}")
+        recorded = checkpoints_of(model.result.run)
+        if recorded not in ("", root):
+            raise Mismatch(f"the checkpoints of {ref} differ from those in its run record")
+        folder = self._downloads / RESUMED
+        self._client.fetch(model, folder, paths=[SAVED_CHECKPOINTS], part="report")
+        (folder / SAVED_CHECKPOINTS).rename(self.layout.checkpoints)
+        return bool(recorded)
+
+    def run(
+        self,
+        prepared: Prepared,
+        invocation: contract.Invocation,
+        limits: Limits,
+        on_log: Callable[[str], None] = ignore_log,
+    ) -> Finished:
+        """Run the training to its end. Ctrl-C cancels it: it then gets SIGTERM, as in a registry."""
+        sandbox = choose(prepared.reference)
+        run = contract.training(prepared, self.layout, invocation, self.channels, limits, self.log)
+        if limits.gpus:
+            run = gpus.granted(run, _first_gpus(limits.gpus))
+        interrupted = threading.Event()
+        with ThreadPoolExecutor(1) as pool:
+            running = pool.submit(sandbox.run, run, cancelled=interrupted.is_set, on_log=on_log)
+            try:
+                return running.result()
+            except KeyboardInterrupt:
+                interrupted.set()
+                return running.result()
+
+
+def _first_gpus(count: int) -> tuple[Path, ...]:
+    found = gpus.gpus()
+    if len(found) < count:
+        raise Conflict(f"this machine has {len(found)} GPUs, not {count}: run it with a lower --gpus")
+    return found[:count]

@@ -1,0 +1,33 @@
+"""Following a log of which only the end is shown at a time."""
+
+from __future__ import annotations
+
+
+class Follower:
+    """Finds the new lines in each view of a log's end."""
+
+    def __init__(self) -> None:
+        self._seen: list[str] = []
+
+    def news(self, text: str, *, is_final: bool) -> list[str]:
+        """The lines that no earlier view had, with their line ends."""
+        lines = text.splitlines(keepends=True)
+        if lines and not is_final and not lines[-1].endswith("\n"):
+            lines.pop()  # it is still being written
+        new = _after(self._seen, lines)
+        has_gap = len(new) == len(lines) and self._seen and lines  # more than one view since the last one
+        self._seen = lines or self._seen
+        return ["…", *new] if has_gap else new
+
+
+def _after(seen: list[str], lines: list[str]) -> list[str]:
+    """The lines that follow the seen ones, whose beginning may be cut off in either list."""
+    if not seen:
+        return lines
+    for start in range(len(lines) - len(seen), -1, -1):
+        if lines[start : start + len(seen)] == seen:
+            return lines[start + len(seen) :]
+    for common in range(min(len(seen), len(lines)), 0, -1):
+        if seen[-common:] == lines[:common]:
+            return lines[common:]
+    return lines

@@ -1,0 +1,47 @@
+"""Finds what a training left in its folders: the model, and the files to keep beside it (domain.saved)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from polyshare.domain.manifest import Entry, Manifest
+from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT
+from polyshare.domain.selection import few
+from polyshare.jobs import contract, outputs
+from polyshare.jobs.contract import Layout
+from polyshare.jobs.outputs import Survey
+
+CHECKPOINTS = (SAVED_CHECKPOINTS,)
+BESIDE_A_MODEL = (SAVED_CHECKPOINTS, SAVED_OUTPUT)
+EVERYTHING = (SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT)  # the most valuable first
+NO_MODEL = f"the training wrote no file to {contract.MODEL}"
+
+
+def find(layout: Layout, prefixes: Iterable[str], most_bytes: int) -> Iterator[tuple[Path, Survey]]:
+    """The folders with these paths in a report, each with as many of its files as the limits allow."""
+    folders = {
+        SAVED_CHECKPOINTS: (layout.checkpoints, contract.CHECKPOINTS),
+        SAVED_MODEL: (layout.model, contract.MODEL),
+        SAVED_OUTPUT: (layout.output / "data", contract.OUTPUT_DATA),
+    }
+    most_files = outputs.MOST_FILES
+    for prefix in prefixes:
+        folder, inside = folders[prefix]
+        found = outputs.survey(folder, inside, prefix, most_files=most_files, most_bytes=most_bytes)
+        most_files -= len(found.files)
+        most_bytes -= sum(output.size for output in found.files)
+        yield folder, found
+
+
+def warnings(found: Survey) -> list[str]:
+    """How the published files differ from those of the folder."""
+    renamed = [f"{output.original[:100]!r} to {output.path[:100]!r}" for output in found.renamed]
+    topics = {"renamed for other systems": renamed, "links left out": found.lost_links, "not kept": found.problems}
+    return [f"{topic}: {few(items, 3)}" for topic, items in topics.items() if items]
+
+
+def checkpoints_root(report: Iterable[Entry]) -> str:
+    """The content root of the checkpoints in a report, in hexadecimal. Empty if it has none."""
+    checkpoints = Manifest.of(entry for entry in report if entry.path.startswith(SAVED_CHECKPOINTS))
+    return checkpoints.content_root.hex() if checkpoints.entries else ""
