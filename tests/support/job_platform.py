@@ -35,7 +35,7 @@ class Platform:
     reports: dict[str, list[tuple[str, str]]] = field(default_factory=dict)
     stopping: set[str] = field(default_factory=set)
     checkpoints: dict[str, list[dict[str, Any]]] = field(default_factory=dict)  # of lost attempts
-    uploaded: dict[tuple[str, str], str] = field(default_factory=dict)  # keys by job and SHA-256
+    uploaded: dict[tuple[str, str], str] = field(default_factory=dict)  # keys by job and digest
     cancelled: set[str] = field(default_factory=set)
     down: int = 0  # number of requests still to be answered as by `outage`
     outage: tuple[int, bytes] = (503, b'{"detail": "down"}')
@@ -128,7 +128,7 @@ class Platform:
             return 200, {"urls": [{"url": f"{self.url}/{key}", "headers": self._match(key)} for key in keys]}
         urls = []
         for part in body["parts"]:
-            key = self.uploaded[job, part["sha256"]] = f"out/{job}/{part['path']}/{part['part']}"
+            key = self.uploaded[job, part.get("files") or part["sha256"]] = f"out/{job}/{part['path']}/{part['part']}"
             urls.append({"url": f"{self.url}/{key}", "headers": {"x-amz-checksum-sha256": part["sha256"]}})
         return 200, {"urls": urls}
 
