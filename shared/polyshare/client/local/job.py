@@ -5,7 +5,7 @@ from __future__ import annotations
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -100,11 +100,12 @@ class LocalJob:
         interrupted = threading.Event()
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(sandbox.run, run, cancelled=interrupted.is_set, on_log=on_log)
-            try:
-                return running.result()
-            except KeyboardInterrupt:
-                interrupted.set()
-                return running.result()
+            while not running.done():
+                try:
+                    wait([running])
+                except KeyboardInterrupt:  # also a second one: the run's grace is short, and its files would be lost
+                    interrupted.set()
+        return running.result()
 
 
 def _first_gpus(count: int) -> tuple[Path, ...]:
