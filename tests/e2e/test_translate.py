@@ -69,6 +69,9 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, dataset
     (tmp_path / "rows.csv").write_text("a,b\n" + "".join(f"{i},{i % 5}\n" for i in range(40)))
     known = stack.json("translate", model["id"], "--example", str(tmp_path / "rows.csv"), "--wait")
     assert known["id"] != alone["id"]
+    assert stack.json("translate", model["id"], "--example", str(tmp_path / "rows.csv"))["id"] == known["id"]
+    example = stack.json("list", "--where", "purpose=translation-example")["assets"][0]["id"]
+    assert example not in [one["id"] for one in stack.json("list")["assets"]]
     for one, basis in ((alone, "description"), (known, "data")):
         stack.polyshare("fetch", one["id"], "-o", str(tmp_path / basis))
         certificate = json.loads((tmp_path / basis / "certificate.json").read_bytes())

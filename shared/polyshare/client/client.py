@@ -361,7 +361,7 @@ class Client:
 
         Args:
             model: A reference to a trained or imported model.
-            example: Typical rows, texts, images or sounds: a dataset, or a file or folder to register privately.
+            example: Typical rows, texts, images or sounds: a dataset, or a file or folder to register privately, once.
                 Default: the model's own dataset. The translation fails if it can't read the example.
             opset: The ONNX opset. Default: the newest that the converter supports.
             dtype: The type of floating-point inputs. Default: the type in which the model computes.
@@ -374,7 +374,7 @@ class Client:
             memory: The memory limit of each run, in bytes.
             disk: The disk limit of each run, in bytes.
         """
-        from polyshare.client.registration import translation_packages
+        from polyshare.client.registration import translation_example, translation_packages
 
         progress, document = progress or default_progress(), self.document(model)
         if requirements is None:
@@ -382,7 +382,7 @@ class Client:
         else:
             packages = translation_packages.of_file(self._connection, document, file, Path(requirements), progress)
         if example is not None and Path(example).exists():
-            example = self.add_dataset(example, visibility=Visibility.PRIVATE).id
+            example = translation_example.register(self._connection, Path(example), progress)
         reference = None if example is None else str(example)
         body = api.Translate(
             model=model,
@@ -492,7 +492,7 @@ class Client:
         Args:
             content_root: The Merkle root of the files, 32 bytes.
         """
-        return self._endpoint.call("GET", "catalogue", f"/content/{content_root.hex()}", api.Listing)
+        return queries.by_content(self._connection, content_root)
 
     def records(self, *, limit: int = 10_000_000) -> Iterator[api.Recorded]:
         """The contracts of all assets on the ledger, in any order, according to the registry.

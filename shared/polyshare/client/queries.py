@@ -49,6 +49,11 @@ def assets(connection: Connection, **query: object) -> api.Listing:
     return connection.endpoint.call("GET", "catalogue", "/", api.Listing, query=query)
 
 
+def by_content(connection: Connection, root: bytes) -> api.Listing:
+    """The newest assets with this content root."""
+    return connection.endpoint.call("GET", "catalogue", f"/content/{root.hex()}", api.Listing)
+
+
 def lineage(connection: Connection, ref: str) -> api.Lineage:
     return connection.endpoint.call("GET", "catalogue", segment(ref) + "/lineage", api.Lineage)
 

@@ -14,10 +14,11 @@ import sqlalchemy as sa
 from polyshare.api import Listed, Listing
 from polyshare.catalogue import search
 from polyshare.catalogue.assets import Asset, find_assets
-from polyshare.catalogue.tables import assets, files, parents
+from polyshare.catalogue.tables import assets, field_values, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name
 from polyshare.domain.conditions import read_conditions
+from polyshare.domain.metadata import EXAMPLE, PURPOSE
 from polyshare.errors import Invalid
 from polyshare.operations.reading.overview import Condition, View
 from polyshare.operations.rule import NOT_ERASED, readable, standing, ways_to_read
@@ -48,7 +49,8 @@ def listing(
 
     `where` has conditions on metadata, such as accuracy>0.9. `sort` is the name of a number: the largest comes first,
     or with the suffix :asc the smallest. Only the first page is sorted. `show` names further fields of the answer.
-    `sha256` is that of a file, in hexadecimal. Raises Invalid.
+    `sha256` is that of a file, in hexadecimal. Only a search by metadata or content finds the examples of translations.
+    Raises Invalid.
     """
     now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
     is_readable = readable(caller, now)
@@ -59,6 +61,9 @@ def listing(
     dialect = ports.catalogue.dialect
     conditions = [condition for text in where for condition in read_conditions(text)]
     wanted += [search.matches(condition, is_readable, dialect) for condition in conditions]
+
+    if not (conditions or sha256 or content_root):
+        wanted.append(~_is_example())
 
     order, field_names = view.order(), [condition.name for condition in conditions]
     by, is_ascending = _read_sort(sort, cursor)
@@ -110,6 +115,13 @@ def _with_content(sha256: str, content_root: bytes | None) -> list[Condition]:
     if content_root is not None:
         conditions.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
     return conditions
+
+
+def _is_example() -> Condition:
+    """Whether an asset is a dataset that a client registered for `translate --example`."""
+    field = field_values.c
+    is_marked = sa.exists().where(field.asset == assets.c.id, field.name == PURPOSE, field.text == EXAMPLE)
+    return assets.c.name.is_(None) & (assets.c.kind == Kind.DATASET) & is_marked
 
 
 def _read_sort(sort: str, cursor: str) -> tuple[str, bool]:

@@ -1,0 +1,38 @@
+"""The rows on which a translation is compared with its model, as a private dataset without a name."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from polyshare import api
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.registration import next_metadata
+from polyshare.client.registration.request import declared_files, submit
+from polyshare.disk import folder
+from polyshare.disk.progress import Progress
+from polyshare.domain.assets import Kind, State, Visibility
+from polyshare.domain.metadata import EXAMPLE, PURPOSE
+from polyshare.domain.selection import Selection
+
+
+def register(connection: Connection, path: Path, progress: Progress) -> str:
+    """The id of an example with the files at `path`. An equal one is reused, and so is its translation."""
+    organisation = connection.profile.organisation
+    sources = folder.hash_sources(path, progress, Selection())
+    for one in queries.by_content(connection, next_metadata.root(sources)).assets:
+        if _is_usable(one) and organisation in (None, one.organisation):
+            return one.id
+    sources = folder.pack(sources)
+    request = api.RegisterDataset(
+        organisation=organisation,
+        metadata={PURPOSE: EXAMPLE},
+        visibility=Visibility.PRIVATE,
+        files=declared_files(sources),
+    )
+    return submit(connection, "register_dataset", "/", request, sources, progress).id
+
+
+def _is_usable(one: api.Listed) -> bool:
+    is_example = one.kind == Kind.DATASET.label and one.name is None and one.visibility == Visibility.PRIVATE
+    return is_example and one.state in (State.REGISTERING, State.REGISTERED) and not one.revoked and not one.erased
