@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
+from file_rows import CELLS, FileRows
 from rows import Columns, Signature, cast, edges, generated, refusable
 
 ROWS = 1024  # random rows by default
@@ -95,6 +96,15 @@ def make(signature: Signature, test: Columns | None, seed: int, rows: int | None
     if not signature.batch:
         batches.add({name: pool[name][:0] for name in names}, [])
     return batches
+
+
+def add_file_rows(batches: Batches, signature: Signature, test: Columns, file: FileRows) -> None:
+    """Add a batch with rows of the first registered file, which the native model reads from their cells."""
+    total = len(file.table)
+    rows = np.linspace(0, total - 1, min(total, MAX_TEST_ROWS, _row_limit(signature) // 2)).astype(int)
+    columns = {one["name"]: cast(test[one["name"]][rows], one["dtype"]) for one in signature.inputs}
+    batches.add({**columns, CELLS: file.cells(rows)}, ["file"] * len(rows), names=list(map(file.table.where, rows)))
+    batches.plan[-1]["columns"] = file.columns
 
 
 def _row_limit(signature: Signature) -> int:

@@ -9,9 +9,10 @@ from typing import Any
 import measures
 import numpy as np
 import onnxruntime
+from file_rows import MISREAD
 from rows import Columns
 
-JUDGED = ("test", "random", "edge", "branch", "searched")  # origins, apart from rows that a model may refuse
+JUDGED = ("test", "file", "random", "edge", "branch", "searched")  # origins, apart from rows that a model may refuse
 MAX_ERRORS, MAX_NAMED = 5, 8
 KEPT = 16  # rows with the largest differences, where the search continues
 
@@ -116,7 +117,7 @@ class Comparison:
         for row in rows:
             name = batch.names[row] if row < len(batch.names) else ""
             origin = batch.origins[row]
-            self._differing[name or f"{origin} {first} of shape {list(array.shape)}"] = origin != "test"
+            self._differing[name or f"{origin} {first} of shape {list(array.shape)}"] = origin not in ("test", "file")
 
     def _compare_again(self, batch: _Batch, earlier: list[_Batch]) -> None:
         """Count the rows that the native model answered differently before."""
@@ -173,7 +174,8 @@ class _Batch:
         session: Any,
         outputs: list[dict[str, Any]],
     ) -> None:
-        self.name, self.origins, self.names = plan["batch"], plan["origins"], plan["names"]
+        self.name, self.origins, self.names = plan["batch"], plan["origins"], list(plan["names"])
+        self.columns = plan.get("columns", [])  # of a file whose cells the native model reads
         self.uncast_of, self.again_of = plan["uncast_of"], plan["again_of"]
         self.two_sided = {one["name"] for one in outputs if one["method"] == "decision_function"}
         self.inputs = {one.name: inputs[f"{self.name}/{one.name}"] for one in session.get_inputs()}
@@ -194,6 +196,14 @@ class _Batch:
         self.error_native = str(errors[self.name])[:300] if self.name in errors else ""
         if not self.error_native:
             self.native = {name: self._native(native, name) for name in outputs}
+        if f"{self.name}/{MISREAD}" in native.files:
+            self._name_misread(native[f"{self.name}/{MISREAD}"])
+
+    def _name_misread(self, columns: np.ndarray) -> None:
+        """Add to the name of each row the column that pandas reads differently, if there is one."""
+        for row, at in enumerate(columns.ravel().tolist()[: len(self.names)]):
+            if at in range(len(self.columns)):
+                self.names[row] += f", column {self.columns[int(at)][:80]!r}, which pandas reads as another value"
 
     @property
     def both(self) -> bool:

@@ -156,16 +156,18 @@ def _sample_inputs(seed: int, signature: dict[str, Any], folders: Folders, *, ca
 def _array_inputs(seed: int, signature: dict[str, Any], folders: Folders, *, calibration: bool) -> Inputs:
     """The inputs of a model without a preprocessor."""
     Signature.of(signature, None)  # refuses a bad signature before test data are read
-    table, summary = None, "none"
-    if folders.test:
-        table, summary = test_data.read(folders.test, signature)
+    registered = test_data.read(folders.test, signature) if folders.test else test_data.Registered()
+    table, summary = registered.rows, registered.summary
     count = len(next(iter(table.values()))) if table else 0
     _check_enough_rows(signature, count, summary)
     kept = _usable_rows(signature, count, calibration=calibration)
     if table and len(kept) < count:
         table = {name: array[kept] for name, array in table.items()}
     known = Signature.of(signature, table)
-    return Inputs(known, batches.make(known, table, seed, signature.get("rows")), summary, count)
+    made = batches.make(known, table, seed, signature.get("rows"))
+    if registered.file and registered.rows:
+        batches.add_file_rows(made, known, registered.rows, registered.file)
+    return Inputs(known, made, summary, count)
 
 
 def _check_enough_rows(signature: dict[str, Any], count: int, summary: str) -> None:

@@ -4,59 +4,85 @@ from __future__ import annotations
 
 import math
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+from file_rows import FileRows
+from rows import cast
 
 from polyshare.data import layout
 from polyshare.data.files import formats, sources
-from polyshare.data.inputs import Input, Reader, takes_images
+from polyshare.data.inputs import Input, Reader, Values, takes_images
 from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.table import Table
 
 MAX_ROWS = 200_000
 MAX_IMAGES = 256  # drawn evenly
 MAX_BYTES = 512 * 1024 * 1024  # of a file of arrays, which is read whole
 MAX_VALUES = 200_000_000  # of a table
+MAX_WHOLE = 64 * 1024 * 1024  # bytes of a table that is read whole, exactly as `run` reads it
 
 
-def read(folder: Path, signature: dict[str, Any]) -> tuple[dict[str, np.ndarray] | None, str]:
-    """The uncast rows of each input, or None if nothing can be read; and a summary for the certificate.
+@dataclass(frozen=True)
+class Registered:
+    """The uncast rows of each input, or None if nothing can be read; and a summary for the certificate."""
+
+    rows: dict[str, np.ndarray] | None = None
+    summary: str = "none"
+    file: FileRows | None = None  # the first rows in their file, if the native model reads cells
+
+
+@dataclass(frozen=True)
+class _Piece:
+    """The rows of one file."""
+
+    arrays: dict[str, np.ndarray]
+    file: FileRows | None
+
+    def __len__(self) -> int:
+        return len(next(iter(self.arrays.values())))
+
+
+def read(folder: Path, signature: dict[str, Any]) -> Registered:
+    """The registered rows in a folder.
 
     Raises Unreadable if the user chose these data as an `example`, and a file of them can't be read.
     """
     inputs, is_example = signature["inputs"], bool(signature.get("example"))
     try:
         reader = replace(Reader.of(signature, Report(), own=not is_example), labelled=True)
-        pieces, ignored = _read_files(_files(folder, reader), reader, is_example=is_example)
-        count = sum(map(_row_count, pieces))
+        with_cells = bool(signature.get("reads_cells"))
+        pieces, ignored = _read_files(_files(folder, reader), reader, is_example=is_example, with_cells=with_cells)
+        count = sum(map(len, pieces))
         if not count:
             raise Unreadable(ignored[0] if ignored else "there are no rows")
     except Unreadable as error:
         if is_example:
             raise
-        return None, f"unreadable: {error}"
-    rows = {one["name"]: np.concatenate([piece[one["name"]] for piece in pieces]) for one in inputs}
+        return Registered(summary=f"unreadable: {error}")
+    rows = {one["name"]: np.concatenate([piece.arrays[one["name"]] for piece in pieces]) for one in inputs}
     summary = f"{count} rows of {len(pieces)} files"
     if ignored:
         summary += f"; {len(ignored)} files not used, first {ignored[0]}"
-    return rows, summary
+    return Registered(rows, summary, pieces[0].file)
 
 
 def _read_files(
-    files: list[sources.Source], reader: Reader, *, is_example: bool
-) -> tuple[list[dict[str, np.ndarray]], list[str]]:
+    files: list[sources.Source], reader: Reader, *, is_example: bool, with_cells: bool
+) -> tuple[list[_Piece], list[str]]:
     """The rows of each readable file until there are enough, and an error message for each unreadable file."""
-    pieces: list[dict[str, np.ndarray]] = []
+    pieces: list[_Piece] = []
     ignored: list[str] = []
     count = 0
     for source in files:
         if count >= MAX_ROWS:
             break
         try:
-            piece = _read(source, reader)
-            if pieces and any(piece[name].shape[1:] != rows.shape[1:] for name, rows in pieces[0].items()):
+            piece = _read(source, reader, with_cells=with_cells)
+            first = (pieces[0] if pieces else piece).arrays
+            if any(piece.arrays[name].shape[1:] != rows.shape[1:] for name, rows in first.items()):
                 raise Unreadable(f"{source.name} has rows of another size than earlier files")
         except Unreadable as error:
             if is_example and (layout.rank(source) != 2 or len(files) == 1):  # a .txt file can be anything
@@ -64,12 +90,8 @@ def _read_files(
             ignored.append(str(error)[:400])
             continue
         pieces.append(piece)
-        count += _row_count(piece)
+        count += len(piece)
     return pieces, ignored
-
-
-def _row_count(piece: dict[str, np.ndarray]) -> int:
-    return len(next(iter(piece.values())))
 
 
 def _files(folder: Path, reader: Reader) -> list[sources.Source]:
@@ -89,22 +111,42 @@ def _files(folder: Path, reader: Reader) -> list[sources.Source]:
     return files
 
 
-def _read(source: sources.Source, reader: Reader) -> dict[str, np.ndarray]:
+def _read(source: sources.Source, reader: Reader, *, with_cells: bool) -> _Piece:
     if source.suffix in layout.ARRAYS and source.path.stat().st_size > MAX_BYTES:
         raise Unreadable(f"{source.name} has over {MAX_BYTES >> 20} MiB")
     width = sum(math.prod(_inner(one, 1)) for one in reader.inputs)
     can_be_sample = source.folders and source.suffix == ".csv" and len(reader.inputs) == 1 and not reader.encoding
     if can_be_sample and (sample := formats.sample(source)) is not None and sample.size == width:
-        arrays = {reader.inputs[0]["name"]: sample.reshape(1, -1)}
+        values = Values({reader.inputs[0]["name"]: sample.reshape(1, -1)})
+    elif with_cells and source.suffix in (".csv", ".tsv") and source.path.stat().st_size <= MAX_WHOLE:
+        values = reader.read(source)
     else:
-        arrays = reader.read(source, min(MAX_ROWS, MAX_VALUES // max(1, width))).arrays
+        values = reader.read(source, min(MAX_ROWS, MAX_VALUES // max(1, width)))
+    arrays = values.arrays
     with sources.naming(source.name):
         if lacking := [one["name"] for one in reader.inputs if one["name"] not in arrays]:
             raise ValueError(f"it has nothing for the input {listed(lacking)}")
         piece = {one["name"]: _shaped(arrays[one["name"]], one) for one in reader.inputs}
         if len({len(rows) for rows in piece.values()}) != 1:
             raise ValueError("it has different numbers of rows for its inputs")
-    return piece
+    if not with_cells or values.table is None:
+        return _Piece(piece, None)
+    _check_whole_numbers(values, values.table, reader)
+    columns = [name for one in reader.inputs for name in values.columns[one["name"]]]
+    return _Piece(piece, FileRows(source, values.table, columns))
+
+
+def _check_whole_numbers(values: Values, table: Table, reader: Reader) -> None:
+    """Raises Unreadable for a cell that `run` refuses, because its input takes integers or booleans."""
+    for one in reader.inputs:
+        if one["dtype"] not in ("int64", "bool"):
+            continue
+        array = values.arrays[one["name"]]
+        for row, column in np.argwhere(cast(array, one["dtype"]) != array)[:1]:
+            raise Unreadable(
+                f"{table.where(row, values.columns[one['name']][column])} is missing or no {one['dtype']}, unlike all "
+                "values of that column in training: remove such rows, or train again with some of them"
+            )
 
 
 def _shaped(array: np.ndarray, one: Input) -> np.ndarray:

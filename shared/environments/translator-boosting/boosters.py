@@ -7,12 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import column_facts
 import estimator_outputs
 import estimator_parts
 import numpy as np
 import saved_file
+import tables
 from builder import Block, Builder, Table
+from categories import Categories, is_missing
 from forest import Converted
 from harness import Unsupported
 
@@ -59,8 +60,13 @@ def load(path: Path) -> Model:
 
 
 def _without_estimator(path: Path, model: Any, how: dict[str, Any]) -> Model:
-    if categories(model):
-        raise Unsupported(f"{path.name} takes pandas categories: save the estimator with joblib or skops instead")
+    if known := categories(model):
+        names = estimator_parts.feature_names(model.get_booster() if hasattr(model, "get_booster") else model)
+        columns = ", ".join(names[at] if names else str(at) for at in known)[:500]
+        raise Unsupported(
+            f"{path.name} takes pandas categories in the columns {columns}, which only an estimator supports: "
+            "train an estimator such as LGBMClassifier or XGBRegressor, and save it with joblib"
+        )
     found = Model(_package(model), model, model, True, how)
     if hasattr(found.module, "limits"):
         how["limits"] += found.module.limits(model)
@@ -101,7 +107,7 @@ def facts(estimator: Any, width: int) -> list[dict[str, Any]]:
     found = []
     for at in range(width):
         if at in known:
-            found.append({"used": True, **column_facts.category_facts(known[at])})
+            found.append({"used": True, "values": Categories(coded=known[at])})
         else:
             found.append({"used": True, "range": [ranges[at]]})
     return found
@@ -123,7 +129,7 @@ def answers(
     if is_xgboost and block.sparse:  # before the cast, which turns tiny numbers into zeros
         features = _missing(build, features, 0.0, block.kind)
     features = build.cast(features, trees.dtype)
-    if is_xgboost and not column_facts.is_missing(getattr(estimator, "missing", None)):
+    if is_xgboost and not is_missing(getattr(estimator, "missing", None)):
         features = _missing(build, features, estimator.missing, trees.dtype)
     found = build.embed(trees.model, features=features)
     named = {one["method"]: name for one, name in zip(trees.outputs, found, strict=True)}
@@ -144,13 +150,8 @@ def _sums(estimator: Any, build: Builder) -> Any:
 
 def _coded(build: Builder, block: Block, known: list[Any]) -> Block:
     """The numbers of a column's categories; others count as missing."""
-    if block.kind != "string":
-        raise Unsupported("the model takes pandas categories of numbers: turn them into texts or numbers")
-    codes = build.node(
-        "LabelEncoder", block.name, domain="ai.onnx.ml", keys_strings=[str(one) for one in known],
-        values_floats=[float(code) for code in range(len(known))], default_float=float("nan"),
-    )  # fmt: skip
-    return Block(codes, 1, "float32")
+    codes = build.number([[np.nan], *([code] for code in range(len(known)))])
+    return Block(build.node("Gather", codes, tables.category_index(build, block, known)), 1, build.dtype)
 
 
 def _missing(build: Builder, features: str, number: float, dtype: str) -> str:

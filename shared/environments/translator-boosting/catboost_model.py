@@ -95,10 +95,11 @@ def _check_features(model: catboost.CatBoost) -> None:
     for kind in ("cat", "text", "embedding"):
         indices = getattr(model, f"get_{kind}_feature_indices")()
         if indices:
+            columns = ", ".join(model.feature_names_[at] for at in indices[:10])
             name = {"cat": "categorical"}.get(kind, kind)
             raise Unsupported(
-                f"CatBoost does not export models with {name} features to ONNX (features {indices[:10]}): "
-                "encode them as numbers before training, as in a pipeline of scikit-learn"
+                f"CatBoost does not export models with {name} features to ONNX (columns {columns}): "
+                f"encode them as numbers in a pipeline of scikit-learn, and train again without {kind}_features"
             )
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import boosters
+import estimator_answers
 import estimator_inputs
 import estimator_outputs
 import harness
@@ -18,20 +19,18 @@ def load(folder: Path, file: str) -> harness.Ready:
 
 
 def _answer(found: boosters.Model, signature: dict[str, Any]) -> harness.Answer:
+    def features(arrays: harness.Arrays) -> np.ndarray:
+        return estimator_inputs.widened(arrays[signature["inputs"][0]["name"]])
+
+    def of_trees(arrays: harness.Arrays) -> dict[str, Any]:
+        data, outputs = features(arrays), signature["outputs"]
+        return {one["name"]: estimator_outputs.native_answer(found.model, one["method"], data) for one in outputs}
+
     if found.is_file and hasattr(found.module, "answer"):
         from_file = found.module.answer(found.model, signature["native"]["classes"])
-        return lambda arrays: from_file(estimator_inputs.native_batch(None, signature["inputs"], arrays))
-
-    def answer(arrays: harness.Arrays) -> dict[str, Any]:
-        model = found.model if found.trees is None else None  # trees alone take the plain array
-        data = estimator_inputs.native_batch(model, signature["inputs"], arrays)
-        answers = {
-            one["name"]: estimator_outputs.native_answer(found.model, one["method"], data)
-            for one in signature["outputs"]
-        }
-        return {name: _flat(name, value) for name, value in answers.items()}
-
-    return answer
+        return lambda arrays: from_file(features(arrays))
+    answer = estimator_answers.answer(found.model, signature) if found.trees is None else of_trees
+    return lambda arrays: {name: _flat(name, value) for name, value in answer(arrays).items()}
 
 
 def _flat(name: str, value: Any) -> Any:

@@ -52,7 +52,8 @@ def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[
     estimator_inputs.check_stated(stated.get("inputs", []), inputs)
     build = Builder(dtype, opset)
     answers = boosters.answers(build, found.trees, [Block(name, len(trees.ranges), dtype)], trees)
-    graph = estimator_to_onnx.finished(build, inputs, trees.outputs, answers, trees.classes)
+    typed = _typed_classes(found, classes) if trees.classes else []
+    graph = estimator_to_onnx.finished(build, inputs, trees.outputs, answers, typed or trees.classes)
     signature = {
         "converter": trees.converter[0],
         "converter_version": trees.converter[1],
@@ -67,6 +68,13 @@ def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[
         "native": {"classes": trees.classes},
     }
     return graph.SerializeToString(deterministic=True), signature
+
+
+def _typed_classes(found: boosters.Model, stated: list[Any]) -> list[Any]:
+    """The classes in their own type, such as booleans. Files of XGBoost and LightGBM have only the stated ones."""
+    if found.is_file and found.package != "catboost":
+        return stated
+    return list(found.trees.classes_)
 
 
 if __name__ == "__main__":

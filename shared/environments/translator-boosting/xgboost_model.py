@@ -84,6 +84,12 @@ def categories(booster: xgboost.Booster) -> dict[int, list[Any]]:
     for feature, one in enumerate(gradient.get("gbtree", gradient)["model"].get("cats", {}).get("enc", [])):
         if "offsets" in one:  # texts, joined
             text, ends = np.array(one["values"], dtype=np.int8).tobytes(), one["offsets"]
+            if not text.isascii():  # XGBoost 3.2 counts characters as bytes
+                name = booster.feature_names[feature] if booster.feature_names else feature
+                raise Unsupported(
+                    f"XGBoost saves the categories of the column {name!r} incompletely, because some are not ASCII: "
+                    "encode that column with OrdinalEncoder or OneHotEncoder in a pipeline, and train again"
+                )
             found[feature] = [text[a:b].decode() for a, b in pairwise(ends)]
         else:
             found[feature] = one["values"]

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import numpy as np
 import onnx
+from categories import Categories
 from harness import Unsupported
 from onnx import TensorProto, compose, helper, numpy_helper
 
@@ -29,6 +30,8 @@ class Block:
     width: int
     kind: str  # a key of KINDS
     sparse: bool = False  # in scikit-learn; XGBoost takes the zeros of a sparse table for missing values
+    column: str = ""  # the name of the model's input column that it passes on, if it is a single one
+    values: Categories = field(default_factory=Categories)  # of that column
 
 
 Table = Sequence[Block]
@@ -114,13 +117,20 @@ class Builder:
         if columns == list(range(block.width)):
             return block
         gathered = self.node("Gather", block.name, self.constant(np.array(columns)), axis=1)
-        return Block(gathered, len(columns), block.kind)
+        return replace(block, name=gathered, width=len(columns), sparse=False)
 
     def joined(self, table: Table, kind: str = "") -> Block:
         """A table as one block of numbers, or of `kind`. Raises Unsupported for text among numbers."""
         kind = kind or self.dtype
-        if any((block.kind == "string") != (kind == "string") for block in table):
-            raise Unsupported("the model takes text as numbers: encode it first, for example with OneHotEncoder")
+        for block in table:
+            column = f"the column {block.column!r}" if block.column else "a column"
+            if block.kind == "string" != kind:
+                raise Unsupported(
+                    f"the model takes texts or dates in {column} as numbers: encode them in the pipeline, for example "
+                    "with OneHotEncoder, and train again"
+                )
+            if kind == "string" != block.kind:
+                raise Unsupported(f"a vectoriser gets numbers in {column}: give it a column of texts, and train again")
         names = [block.name if block.kind == kind else self.cast(block.name, kind) for block in table]
         name = names[0] if len(names) == 1 else self.node("Concat", *names, axis=1)
         return Block(name, sum(block.width for block in table), kind, any(block.sparse for block in table))

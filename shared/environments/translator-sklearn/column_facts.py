@@ -1,7 +1,7 @@
 """Collects the facts that a fitted scikit-learn model has about its input columns.
 
-The facts of a column are `used`, and optionally `dtype`, `missing` and hints for generating values: `range`, `between`,
-`categories` or `text`. An unused column has no facts.
+The facts of a column are `used`, and optionally `values` (its Categories) and hints for generating values: `range`,
+`between` or `text`. An unused column has no facts.
 """
 
 from __future__ import annotations
@@ -9,7 +9,8 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from estimator_parts import column_names, indices, inner_estimators, keeps_columns, pandas_categories, parts_of, steps
+from categories import Categories, is_missing
+from estimator_parts import column_names, indices, inner_estimators, pandas_categories, parts_of, passed_columns, steps
 
 Facts = dict[str, Any]
 Bounds = tuple[Any, Any]  # the lowest and the highest value of each column
@@ -28,37 +29,29 @@ def columns_of(model: Any, width: int | None = None) -> list[Facts]:
         check_is_fitted(first)
         width = _width(model)
     found: list[Facts] = [{"used": True} for _ in range(width)]
+    origins: list[int | None] = list(range(width))  # of the columns that a step receives; None for computed ones
     for step in steps(model):
-        for mine, theirs in zip(found, _of_step(step, width), strict=True):
-            mine.update({key: value for key, value in theirs.items() if key not in mine})
-            if not theirs:
-                mine.clear()
-        if not keeps_columns(step):
+        gets_input = origins == list(range(width))
+        for origin, theirs in zip(origins, _of_step(step, len(origins)), strict=True):
+            if origin is not None and theirs:
+                _merge(found[origin], theirs)
+            elif origin is not None and gets_input:
+                found[origin].clear()
+        origins = [None if at is None else origins[at] for at in passed_columns(step, len(origins))]
+        if all(origin is None for origin in origins):
             break
     return found
 
 
-def category_facts(values: Any) -> Facts:
-    """The dtype of a column with these categories, and some of them."""
-    known = [one for one in values if not is_missing(one)]
-    kinds = {np.asarray(one).dtype.kind for one in known}
-    if kinds == {"b"}:
-        return {"dtype": "bool"}
-    facts: Facts
-    if kinds <= {"i", "u", "f", "b"}:
-        facts = {"categories": _some([plain(one) for one in known])}
-        if len(known) == len(values) and kinds <= {"i", "u"}:
-            facts["dtype"] = "int64"
-        return facts
-    texts = [str(one) for one in known]
-    facts = {"dtype": "string", "categories": _some(texts)}
-    if "" not in texts:  # then the empty text can stand for a missing value
-        facts["missing"] = True
-    return facts
+def categories_of(facts: Facts) -> Categories:
+    found: Categories = facts.get("values", Categories())
+    return found
 
 
-def is_missing(value: Any) -> bool:
-    return value is None or (isinstance(value, float) and np.isnan(value)) or type(value).__name__ == "NAType"
+def some(values: list[Any]) -> list[Any]:
+    """At most _MOST_HINTS of the values, drawn evenly."""
+    chosen = np.linspace(0, len(values) - 1, min(len(values), _MOST_HINTS)).astype(int)
+    return [values[at] for at in chosen]
 
 
 def plain(value: Any) -> Any:
@@ -66,6 +59,13 @@ def plain(value: Any) -> Any:
     if isinstance(value, np.generic):
         return value.item()
     return value if isinstance(value, int | float) else str(value)
+
+
+def _merge(mine: Facts, theirs: Facts) -> None:
+    """Add the facts of a further step. Earlier hints are kept."""
+    if "values" in mine and "values" in theirs:
+        mine["values"] += theirs["values"]
+    mine.update({key: value for key, value in theirs.items() if key not in mine})
 
 
 def _width(model: Any) -> int:
@@ -85,11 +85,11 @@ def _of_step(step: Any, width: int) -> list[Facts]:
 
         return boosters.facts(step, width)
     if hasattr(step, "build_analyzer"):
-        return [{"used": True, "dtype": "string", "text": _some(sorted(getattr(step, "vocabulary_", {})))}] * width
+        return [{"used": True, "text": some(sorted(getattr(step, "vocabulary_", {})))}] * width
     if hasattr(step, "categories_"):
-        return [{"used": True, **category_facts(one)} for one in step.categories_]
-    if type(step).__name__ == "SimpleImputer" and step.statistics_.dtype.kind == "O":
-        return [_of_fill_value(one) for one in step.statistics_]
+        return [{"used": True, "values": Categories(seen=list(one))} for one in step.categories_]
+    if type(step).__name__ == "SimpleImputer":
+        return [{"used": True, "values": _of_imputer(step.missing_values, one)} for one in step.statistics_]
     if _needs_positive_numbers(step):
         return [{"used": True, "range": [[0.01, 100.0]], "between": [0.01, 1e30]}] * width
     if not inner_estimators(step):
@@ -103,14 +103,11 @@ def _of_column_transformer(step: Any, width: int) -> list[Facts]:
     names = column_names(step)
     for _, inner, spec in step.transformers_:
         chosen = indices(spec, names)
-        if not isinstance(inner, str):
-            facts = columns_of(inner, len(chosen))
-        elif inner == "drop":
+        if not chosen or inner == "drop":  # a transformer without columns is not fitted
             continue
-        else:  # "passthrough"
-            facts = [{"used": True}] * len(chosen)
+        facts = [{"used": True}] * len(chosen) if inner == "passthrough" else columns_of(inner, len(chosen))
         for at, one in zip(chosen, facts, strict=True):
-            found[at].update(one)
+            _merge(found[at], one)
     return found
 
 
@@ -120,27 +117,19 @@ def _of_inner_estimators(step: Any, width: int) -> list[Facts]:
     found: list[Facts] = [{"used": True} for _ in range(width)]
     for inner in [*parts, *inner_estimators(step)]:
         for mine, theirs in zip(found, columns_of(inner, width), strict=True):
-            mine.update(theirs)
+            _merge(mine, theirs)
     return found
 
 
-def _of_fill_value(value: Any) -> Facts:
-    """The facts that an imputer's value shows. A number shows no type, since a column of floats can get an integer."""
-    facts = category_facts([value])
-    if facts.get("dtype") != "string":
-        return {"used": True}
-    return {"used": True, **{key: facts[key] for key in ("dtype", "missing") if key in facts}}
+def _of_imputer(replaced: Any, fill: Any) -> Categories:
+    """Only texts count as seen: a column of floats can be filled with an integer."""
+    texts = [one for one in (replaced, fill) if isinstance(one, str)]
+    return Categories(seen=texts, filled=[replaced] if is_missing(replaced) else [])
 
 
 def _needs_positive_numbers(step: Any) -> bool:
     function = getattr(getattr(step, "func", None), "__name__", "")
     return function in _ABOVE_ZERO or getattr(step, "method", "") == "box-cox"
-
-
-def _some(values: list[Any]) -> list[Any]:
-    """At most _MOST_HINTS of the values, drawn evenly."""
-    chosen = np.linspace(0, len(values) - 1, min(len(values), _MOST_HINTS)).astype(int)
-    return [values[at] for at in chosen]
 
 
 def _ranges(step: Any) -> list[list[float]]:

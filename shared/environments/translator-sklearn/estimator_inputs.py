@@ -2,14 +2,29 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
-from column_facts import Facts, columns_of
+import pandas as pd
+from categories import EMPTY, MISSING, Categories, is_duration
+from column_facts import Facts, categories_of, columns_of, some
 from estimator_parts import pandas_categories, parts_of, trained_names
 from harness import Unsupported
 
 STRINGS = ("str", "string", "object")
+_HINTS = ("range", "between", "text")
+
+
+@dataclass(frozen=True)
+class Column:
+    """A column of the training data, and its place among the inputs."""
+
+    name: str  # empty if the model knows no names
+    input: dict[str, Any] | None  # None if the column is unused
+    position: int  # in the input
+    values: Categories
+    is_separate: bool  # whether each column is an input of its own
 
 
 def inputs_of(model: Any, stated: list[dict[str, Any]], dtype: str) -> list[dict[str, Any]]:
@@ -42,37 +57,78 @@ def check_stated(stated: list[dict[str, Any]], derived: list[dict[str, Any]]) ->
         )
 
 
-def native_batch(model: Any, inputs: list[dict[str, Any]], arrays: dict[str, np.ndarray]) -> Any:
-    """The arrays of one batch in the form that the model expects.
-
-    Floats are widened to scikit-learn's float64, without changing their values. Columns are joined, into a table with
-    names if the model knows them; unused columns are empty.
-    """
-    ready = {one["name"]: _native(one, arrays[one["name"]]) for one in inputs}
-    first = ready[inputs[0]["name"]]
-    used = None if model is None else used_inputs(model, inputs)
-    if used is None:
-        return first.reshape(-1) if "text" in inputs[0] else first
-    columns = [ready[one["name"]].reshape(-1) if one else np.full(len(first), np.nan) for one in used]
-    names = trained_names(model)
-    if names is None:
-        return np.column_stack([column.astype(object) for column in columns])
-    import pandas  # slow to import, and only models with column names need it
-
-    frame = pandas.DataFrame(dict(zip(names, columns, strict=True)))
-    for part in parts_of(model):
-        for column, known in pandas_categories(part).items():
-            frame[names[column]] = pandas.Categorical(frame[names[column]], categories=known)
-    return frame
-
-
-def used_inputs(model: Any, inputs: list[dict[str, Any]]) -> list[dict[str, Any] | None] | None:
-    """The input for each column of the training data, or None for an unused column; None if they are one input."""
+def columns(model: Any, inputs: list[dict[str, Any]]) -> list[Column]:
+    """The columns of the training data."""
     facts = columns_of(model)
-    if not _is_separate(model, facts):
-        return None
-    given = iter(inputs)
-    return [next(given) if one else None for one in facts]
+    names = trained_names(model) or [""] * len(facts)
+    is_separate, given = _is_separate(model, facts), iter(inputs)
+    found = []
+    for at, (name, one) in enumerate(zip(names, facts, strict=True)):
+        if is_separate:
+            found.append(Column(name, next(given) if one else None, 0, categories_of(one), is_separate))
+        else:
+            found.append(Column(name, inputs[0], at, categories_of(one), is_separate))
+    return found
+
+
+def are_plain(found: list[Column]) -> bool:
+    """Whether the model takes its only input as it is: numbers without categories, or free text."""
+    return not any(one.is_separate or one.values.known for one in found)
+
+
+def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
+    """For each input of texts, how its columns are read from files (polyshare.data.text_inputs)."""
+    rules: dict[str, list[dict[str, Any]]] = {}
+    for one in found:
+        if one.input is None or one.input["dtype"] != "string" or are_plain(found):
+            continue
+        rule: dict[str, Any] = {"column": one.name} if one.name and not one.is_separate else {}
+        if one.values.are_dates:
+            rule["dates"] = True
+        elif one.values.known:
+            rule |= {"spellings": one.values.spellings(), "empty": one.values.text("")}
+        rules.setdefault(one.input["name"], []).append(rule)
+    return rules
+
+
+def limits(found: list[Column]) -> list[str]:
+    """Sentences for the certificate about the spelling of values."""
+    used = {one.name or str(at): one.values for at, one in enumerate(found) if one.input}
+    sentences = {
+        "A missing value is None, as in training. The native model treats NaN differently in these columns": [
+            name for name, values in used.items() if values.missing is None
+        ],
+        f"The empty text is a category, which the ONNX file takes as {EMPTY}, in these columns": [
+            name for name, values in used.items() if EMPTY in map(values.text, values.known)
+        ],
+        "The ONNX file takes dates as texts, such as 2024-01-31 or 2024-01-31 14:30:00 (UTC), in these columns": [
+            name for name, values in used.items() if values.are_dates
+        ],
+    }
+    return [f"{sentence}: {', '.join(names)}." for sentence, names in sentences.items() if names]
+
+
+def split(found: list[Column], arrays: dict[str, np.ndarray]) -> list[np.ndarray]:
+    """The arrays of a batch as one for each used column."""
+    return [arrays[one.input["name"]][:, one.position] for one in found if one.input]
+
+
+def native_batch(found: list[Column], arrays: list[np.ndarray]) -> Any:
+    """The used columns of a batch in the form that the model's user passes; unused columns are empty."""
+    if are_plain(found):
+        joined = widened(np.column_stack(arrays))
+        return joined.reshape(-1).astype(object) if joined.dtype.kind == "U" else joined
+    given = iter(arrays)
+    series = {}
+    for at, one in enumerate(found):
+        array = widened(next(given)) if one.input else np.full(len(arrays[0]), np.nan)
+        series[one.name or at] = one.values.native(array)
+    return pd.DataFrame(series)
+
+
+def widened(array: np.ndarray) -> np.ndarray:
+    """Floats in scikit-learn's float64, with the same values."""
+    return array.astype(np.float64) if array.dtype.kind == "f" else array
 
 
 def _input_dtype(stated: str, derived: str) -> str:
@@ -94,25 +150,47 @@ def _stated_columns(stated: list[dict[str, Any]]) -> int | None:
     return row[0] if len(row) == 1 else None
 
 
-def _native(one: dict[str, Any], array: np.ndarray) -> np.ndarray:
-    if one["dtype"] == "string":
-        found = array.astype(object)
-        if one.get("missing"):
-            found[array == ""] = np.nan
-        return found
-    return array.astype(np.float64) if array.dtype.kind == "f" else array
-
-
 def _derived_inputs(model: Any, dtype: str) -> list[dict[str, Any]]:
     facts = columns_of(model)
-    if _is_separate(model, facts):
-        names = trained_names(model) or [f"c{at}" for at in range(len(facts))]
-        return [
-            {"name": name, "dtype": dtype, "shape": [None, 1], **{key: one[key] for key in one if key != "used"}}
-            for name, one in zip(names, facts, strict=True)
-            if one
-        ]
-    return [_joint_input(facts, dtype)]
+    names = trained_names(model) or [f"c{at}" for at in range(len(facts))]
+    for name, one in zip(names, facts, strict=True):
+        _check_values(name, categories_of(one))
+    if not _is_separate(model, facts):
+        return [_joint_input(list(map(_described, facts)), dtype)]
+    used = [(name, one) for name, one in zip(names, facts, strict=True) if one]
+    return [{"name": name, "dtype": dtype, "shape": [None, 1], **_described(one)} for name, one in used]
+
+
+def _check_values(name: str, values: Categories) -> None:
+    """Raises Unsupported if files can't carry the categories of a column."""
+    if len(values.gaps) > 1:
+        raise Unsupported(
+            f"the model tells {' from '.join(values.gaps)} in the column {name!r}, but a file has only one kind of "
+            f"missing value: train again after X[{name!r}] = X[{name!r}].fillna(numpy.nan)"
+        )
+    if any(map(is_duration, values.known)):
+        raise Unsupported(
+            f"the categories of the column {name!r} are durations: train again after "
+            f"X[{name!r}] = pandas.to_timedelta(X[{name!r}]).dt.total_seconds()"
+        )
+
+
+def _described(facts: Facts) -> dict[str, Any]:
+    """The hints of a column, and its dtype unless it has floating-point numbers."""
+    found = {key: facts[key] for key in _HINTS if key in facts}
+    values = categories_of(facts)
+    if "text" in facts:
+        found["dtype"] = "string"
+    elif values.dtype == "string":
+        gaps = [MISSING] if values.takes_gaps else []
+        found |= {"dtype": "string", "categories": some([*map(values.text, values.known), *gaps])}
+    elif values.dtype == "bool":
+        found["dtype"] = "bool"
+    elif values.dtype == "int64":
+        found |= {"dtype": "int64", "categories": some([int(one) for one in values.known])}
+    elif values.known:
+        found["categories"] = some([float(one) for one in values.known])
+    return found
 
 
 def _joint_input(facts: list[Facts], dtype: str) -> dict[str, Any]:
@@ -127,14 +205,12 @@ def _joint_input(facts: list[Facts], dtype: str) -> dict[str, Any]:
         one["range"] = [fact["range"][0] for fact in facts]
         if all("between" in fact for fact in facts):
             one["between"] = facts[0]["between"]
-    if all(fact.get("missing") for fact in facts):
-        one["missing"] = True
     return one
 
 
 def _is_separate(model: Any, facts: list[Facts]) -> bool:
     """Whether each column is an input of its own: they differ in type, or the model selects some by name."""
-    kinds = {one.get("dtype") for one in facts if one}
+    kinds = {_described(one).get("dtype") for one in facts if one}
     return len(kinds) > 1 or (trained_names(model) is not None and any(_selects(one) for one in parts_of(model)))
 
 

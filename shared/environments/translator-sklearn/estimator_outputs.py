@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
@@ -48,6 +49,15 @@ def labels(model: Any) -> list[Any]:
     return [_label(one) for one in classes]
 
 
+def label_dtype(classes: Iterable[Any]) -> str:
+    """The type of the labels of these classes."""
+    kinds = {type(plain(one)) for one in classes}
+    for kind, dtype in ((str, "string"), (float, "float64"), (bool, "bool")):
+        if kind in kinds:
+            return dtype
+    return "int64"
+
+
 def targets(model: Any) -> list[np.ndarray]:
     """The classes of each target of a classifier with several targets; empty for other models."""
     last = steps(model)[-1]
@@ -83,7 +93,7 @@ def native_answer(model: Any, method: str, data: Any) -> Any:
 
 
 def _label(value: Any) -> Any:
-    """A class as a JSON value. Booleans and whole floats are integers, as in the ONNX file."""
+    """A class as a JSON value. Booleans and whole floats are integers: the label's dtype tells them apart."""
     label = plain(value)
     is_whole = isinstance(label, bool | float) and label == int(label)
     return int(label) if is_whole else label

@@ -11,12 +11,15 @@ BOOSTERS = ("xgboost", "lightgbm", "catboost")
 
 
 def steps(model: Any) -> list[Any]:
-    """The estimators of a pipeline in order, including nested ones. A search counts as its best estimator."""
+    """The estimators of a pipeline in order, including nested ones. A search counts as its best estimator.
+
+    Samplers of imbalanced-learn are left out: they act only in training.
+    """
     if hasattr(model, "best_estimator_"):
         return steps(model.best_estimator_)
     if hasattr(model, "steps"):
         return [inner for _, step in model.steps if step not in (None, "passthrough") for inner in steps(step)]
-    return [model]
+    return [] if hasattr(model, "fit_resample") else [model]
 
 
 def parts_of(model: Any) -> Iterable[Any]:
@@ -25,7 +28,7 @@ def parts_of(model: Any) -> Iterable[Any]:
         yield step
         for inner in inner_estimators(step):
             yield from parts_of(inner)
-        if not keeps_columns(step):
+        if not _keeps_columns(step):
             break
 
 
@@ -40,7 +43,43 @@ def inner_estimators(step: Any) -> list[Any]:
     return [one for one in found if not isinstance(one, str)]
 
 
-def keeps_columns(step: Any) -> bool:
+def passed_columns(step: Any, width: int) -> list[int | None]:
+    """For each column of a step's output, the input column that it passes on, perhaps with filled gaps, or None.
+
+    The list is empty if the step passes on no column.
+    """
+    if type(step).__name__ == "SimpleImputer":
+        flags = len(step.indicator_.features_) if step.add_indicator else 0
+        return [*kept_by_imputer(step), *[None] * flags]
+    if not hasattr(step, "transformers_"):
+        return list(range(width)) if isinstance(step, str) or _keeps_columns(step) else []
+    found: list[int | None] = []
+    for name, inner, spec in step.transformers_:
+        place = step.output_indices_[name]
+        size = place.stop - place.start
+        is_unweighted = size and name not in (step.transformer_weights or {})
+        passed = _passed_by_all(steps(inner), indices(spec, column_names(step))) if is_unweighted else []
+        found += passed or [None] * size
+    return found
+
+
+def kept_by_imputer(step: Any) -> list[int]:
+    """The columns that an imputer does not drop: those that had a value in training."""
+    is_nan = [isinstance(fill, float | np.floating) and np.isnan(fill) for fill in step.statistics_]
+    return [at for at, is_dropped in enumerate(is_nan) if not is_dropped]
+
+
+def _passed_by_all(parts: list[Any], chosen: list[int]) -> list[int | None]:
+    """Like `passed_columns`, for the steps of a pipeline that receives the `chosen` columns."""
+    columns: list[int | None] = list(chosen)
+    for part in parts:
+        columns = [None if at is None else columns[at] for at in passed_columns(part, len(columns))]
+        if not columns:
+            break
+    return columns
+
+
+def _keeps_columns(step: Any) -> bool:
     kind = type(step).__name__
     return (kind == "SimpleImputer" and not step.add_indicator) or (kind == "FunctionTransformer" and step.func is None)
 

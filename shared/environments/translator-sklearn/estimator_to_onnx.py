@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +17,7 @@ import onnx
 import saved_file
 import skl2onnx
 import sklearn
-from builder import KINDS, Block, Builder
+from builder import KINDS, Block, Builder, Table
 from onnx import helper
 
 NEWEST_OPSET = 22  # of skl2onnx 1.20.0
@@ -45,13 +46,12 @@ def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any
     inputs = estimator_inputs.inputs_of(model, options["stated"].get("inputs", []), dtype)
     outputs = estimator_outputs.outputs_of(model)
     build = Builder(dtype, opset)
-    table = [
-        Block(one["name"], one["shape"][1], one["dtype"]) if one else Block("", 1, dtype)
-        for one in estimator_inputs.used_inputs(model, inputs) or inputs
-    ]
-    answers = estimators.answers(build, model, table)
+    columns = estimator_inputs.columns(model, inputs)
+    answers = estimators.answers(build, model, _table(build, inputs, columns))
     classes = estimator_outputs.labels(model) if outputs[0]["role"] == "label" else []
-    graph = finished(build, inputs, outputs, answers, classes, estimator_outputs.targets(model))
+    targets = estimator_outputs.targets(model)
+    typed = list(model.classes_) if classes else []  # booleans and floats keep their type
+    graph = finished(build, inputs, outputs, answers, typed, targets)
     reason = "requested" if options["dtype"] else "the native model computes in float64"
     if build.narrow:
         reason += f"; the converter supports only float32 for {', '.join(dict.fromkeys(build.narrow))}"
@@ -63,9 +63,27 @@ def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any
         "outputs": outputs,
         "classes": classes,
         "features": estimator_parts.feature_names(model),
-        "limits": build.limits,
+        "limits": build.limits + estimator_inputs.limits(columns),
+        "texts": estimator_inputs.text_rules(columns),
+        "reads_cells": True,
     }
     return graph.SerializeToString(deterministic=True), signature
+
+
+def _table(build: Builder, inputs: list[dict[str, Any]], columns: list[estimator_inputs.Column]) -> Table:
+    """The inputs as a block for each column of the training data, or as one if their numbers need no distinction."""
+    whole = {one["name"]: Block(one["name"], one["shape"][1], one["dtype"]) for one in inputs}
+    if estimator_inputs.are_plain(columns):
+        return list(whole.values())
+    table = []
+    for column in columns:
+        block = Block("", 1, build.dtype)
+        if column.input:
+            (block,) = build.pick([whole[column.input["name"]]], [column.position])
+        if column.values.are_float32 and block.kind == "float64":
+            block = replace(block, name=build.rounded(block.name))
+        table.append(replace(block, column=column.name, values=column.values))
+    return table
 
 
 def finished(
@@ -76,17 +94,17 @@ def finished(
     classes: list[Any],
     targets: Sequence[np.ndarray] = (),
 ) -> onnx.ModelProto:
-    """The model with these answers, by native method, as outputs."""
+    """The model with these answers, by native method, as outputs. Labels have the type of the `classes`."""
     check_names(inputs, outputs)
     results = []
     for one in outputs:
         shape: list[int | None]
         value, kind, shape = answers[one["method"]], build.dtype, [None, None]
         if one["role"] == "label" and targets:
-            kind = "string" if isinstance(targets[0][0], str) else "int64"
+            kind = estimator_outputs.label_dtype(targets[0])
             shape = [None, len(targets)]
         elif one["role"] == "label":
-            kind = "string" if any(isinstance(label, str) for label in classes) else "int64"
+            kind = estimator_outputs.label_dtype(classes)
             value, shape = build.shaped(value, -1), [None]
         elif one["method"] == "decision_function" and not classes:
             value = build.shaped(value, -1, 1)

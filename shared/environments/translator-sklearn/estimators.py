@@ -6,6 +6,7 @@ replaces the interpolation of isotonic calibration by the nearest value. It conv
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -17,7 +18,7 @@ import neighbours
 import numpy as np
 from builder import Block, Builder, Table
 from harness import Unsupported
-from tables import function, transform
+from tables import function, naming, transform
 
 Answers = dict[str, str]  # native method → its answer in the graph
 
@@ -27,6 +28,20 @@ def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> A
     *before, last = estimator_parts.steps(model)
     for step in before:
         table = transform(build, step, table)
+    with naming(last):
+        return _of_last_step(build, _without_sampling(last), table, raw=raw)
+
+
+def _without_sampling(model: Any) -> Any:
+    """An ensemble of imbalanced-learn as its base class of scikit-learn, from which it differs only in training."""
+    if not type(model).__module__.startswith("imblearn.ensemble."):
+        return model
+    plain = copy.copy(model)
+    plain.__class__ = next(one for one in type(model).__mro__ if one.__module__.startswith("sklearn.ensemble."))
+    return plain
+
+
+def _of_last_step(build: Builder, last: Any, table: Table, *, raw: bool) -> Answers:
     if type(last).__module__.partition(".")[0] in estimator_parts.BOOSTERS:
         import boosters  # only the environment translator-boosting has it
 

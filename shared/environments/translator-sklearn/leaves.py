@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable
 from typing import Any
 
 import converter_fixes
 import estimator_outputs
+import estimator_parts
 import numpy as np
 import onnx
 import onnx.inliner  # onnx does not import it
@@ -53,6 +55,9 @@ def _linear(build: Builder, native: Callable[[np.ndarray], Any], block: Block) -
 
 def answers(build: Builder, model: Any, block: Block, *, raw: bool = False) -> dict[str, str]:
     """The answers of an estimator by native method; `raw` scores are those of its decision_function."""
+    if np.asarray(vars(model).get("classes_")).dtype == bool:  # some converters take no booleans
+        model = copy.copy(model)
+        model.classes_ = model.classes_.astype(np.int64)
     outputs = estimator_outputs.outputs_of(model)
     methods = [one["method"] for one in outputs]
     options: dict[str, Any] = {"zipmap": False} if hasattr(model, "classes_") else {}
@@ -74,9 +79,10 @@ def _check(model: Any) -> None:
     if name in _WRONG:
         raise Unsupported(f"there is no ONNX conversion of {name}: use {_WRONG[name]}")
     if np.any(getattr(model, "is_categorical_", None)):
+        names = np.array(estimator_parts.column_names(model))[model.is_categorical_]
         raise Unsupported(
             f"a {name} with categorical_features is not supported: encode them by OrdinalEncoder or OneHotEncoder in a "
-            "pipeline"
+            f"pipeline, set categorical_features=None, and train again. The columns are {', '.join(names)[:500]}"
         )
 
 

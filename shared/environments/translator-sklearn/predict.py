@@ -6,8 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import estimator_answers
 import estimator_inputs
-import estimator_outputs
 import estimator_parts
 import harness
 import saved_file
@@ -15,14 +15,7 @@ import saved_file
 
 def load(folder: Path, file: str) -> harness.Ready:
     model, _ = saved_file.load(folder / file)
-
-    def answer(signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
-        data = estimator_inputs.native_batch(model, signature["inputs"], arrays)
-        return {
-            one["name"]: estimator_outputs.native_answer(model, one["method"], data) for one in signature["outputs"]
-        }
-
-    return lambda signature: partial(answer, signature)
+    return partial(estimator_answers.answer, model)
 
 
 def stages(folder: Path, file: str) -> harness.Ready:
@@ -31,7 +24,8 @@ def stages(folder: Path, file: str) -> harness.Ready:
     *before, last = estimator_parts.steps(model)
 
     def answer(signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
-        data = estimator_inputs.native_batch(model, signature["inputs"], arrays)
+        columns = estimator_inputs.columns(model, signature["inputs"])
+        data = estimator_inputs.native_batch(columns, estimator_inputs.split(columns, arrays))
         found = {}
         for position, step in enumerate(before, 1):
             data = found[f"{position} {type(step).__name__}"] = step.transform(data)

@@ -6,20 +6,20 @@ converts the other transformers, one at a time.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
-import column_facts
 import estimator_parts
 import leaves
 import numpy as np
+import pandas as pd
 import texts
 from builder import Block, Builder, Table
+from categories import is_missing, missing_name
 from harness import Unsupported
 from scipy.sparse import csr_matrix, issparse
-
-MISSING = ""  # a missing text, in the ONNX file as in a CSV file
 
 
 def transform(build: Builder, step: Any, table: Table) -> Table:
@@ -30,9 +30,25 @@ def transform(build: Builder, step: Any, table: Table) -> Table:
         for inner in estimator_parts.steps(step):
             table = transform(build, inner, table)
         return table
-    found = _transformed(build, step, table)
+    with naming(step):
+        found = _transformed(build, step, table)
     sparse = _is_sparse(step, build, table)
     return [replace(block, sparse=sparse) for block in found]
+
+
+@contextmanager
+def naming(step: Any) -> Iterator[None]:
+    """Turn an unexpected error in the conversion of a step into Unsupported, with the step's name."""
+    try:
+        yield
+    except Unsupported:
+        raise
+    except Exception as error:  # the step's own code can raise anything
+        cause = f"{type(error).__name__}: {str(error)[:300]}"
+        raise Unsupported(
+            f"the step {type(step).__name__} can't be converted ({cause}): replace it, or apply it to the data before "
+            "the model, and train again"
+        ) from error
 
 
 def _transformed(build: Builder, step: Any, table: Table) -> Table:
@@ -79,60 +95,79 @@ def _weighted(build: Builder, parts: list[tuple[str, Table]], weights: dict[str,
 
 def _imputed(build: Builder, step: Any, table: Table) -> Table:
     found, gaps = [], []
-    at = 0
-    for block in table:
+    kept, at = set(estimator_parts.kept_by_imputer(step)), 0
+    for given in table:
+        block = given if given.kind == "string" else replace(given, name=build.joined([given]).name, kind=build.dtype)
         fill = step.statistics_[at : at + block.width]
-        at += block.width
-        if block.kind in ("int64", "bool") and column_facts.is_missing(step.missing_values):
-            found.append(block)
-            continue
-        block = block if block.kind == "string" else build.joined([block])
-        missing = _missing(build, block, step.missing_values)
-        empty = np.array([column_facts.is_missing(one) for one in fill.tolist()])
-        values = np.where(empty, MISSING, fill).astype(str) if block.kind == "string" else fill.astype(float)
-        number = build.constant if block.kind == "string" else build.number
-        filled = replace(block, name=build.node("Where", missing, number(values), block.name))
-        found += build.pick([filled], np.flatnonzero(~empty).tolist())
+        if block.kind == "string":
+            values = build.constant(np.array([block.values.text(one) for one in fill]))
+        else:
+            values = build.number(_floats(fill))
+        missing = _replaced(build, step, block)
+        filled = replace(block, name=build.node("Where", missing, values, block.name))
+        found += build.pick([filled], [column for column in range(block.width) if at + column in kept])
         gaps.append(Block(missing, block.width, "bool"))
+        at += block.width
     if step.add_indicator and len(step.indicator_.features_):
         found += build.pick(gaps, step.indicator_.features_.tolist())
     return found
 
 
-def _missing(build: Builder, block: Block, value: Any) -> str:
-    """Whether each value of a block is missing."""
+def _replaced(build: Builder, step: Any, block: Block) -> str:
+    """Whether an imputer replaces each value of a block."""
+    wanted = step.missing_values
     if block.kind == "string":
-        key = MISSING if column_facts.is_missing(value) else str(value)
         found = build.node(
-            "LabelEncoder", block.name, domain="ai.onnx.ml", keys_strings=[key], values_int64s=[1], default_int64=0
-        )
-        return build.cast(found, "bool")
-    if column_facts.is_missing(value):
-        return build.node("IsNaN", block.name)
-    return build.node("Equal", block.name, build.number(value))
+            "LabelEncoder", block.name, domain="ai.onnx.ml", keys_strings=[block.values.text(wanted)],
+            values_int64s=[1], default_int64=0,
+        )  # fmt: skip
+        hits = build.cast(found, "bool")
+    elif is_missing(wanted):
+        hits = build.node("IsNaN", block.name)
+    else:
+        hits = build.node("Equal", block.name, build.number(wanted))
+    # Among objects, an imputer of NaN leaves None alone, and the reverse. Only one of pandas.NA replaces all kinds.
+    takes_one_kind = step.statistics_.dtype == object and is_missing(wanted) and wanted is not pd.NA
+    if takes_one_kind and missing_name(wanted) != missing_name(block.values.missing):
+        return build.node("And", hits, build.constant(False))
+    return hits
+
+
+def _floats(values: Sequence[Any]) -> np.ndarray:
+    return np.array([np.nan if is_missing(one) else one for one in values], dtype=float)
 
 
 def _encoded(build: Builder, step: Any, table: Table) -> Table:
     """Look up each value in a table of the encoder's own answers; the first is that to an unknown value."""
-    first = np.array([[known[0] for known in step.categories_]], dtype=object)
     at, found = 0, []
     for column, known in enumerate(step.categories_):
         (block,) = build.pick(table, [column])
-        unknown, rows = first.copy(), np.repeat(first, len(known), axis=0)
-        unknown[0, column] = "\0" if block.kind == "string" else np.nanmax([0, *np.asarray(known, dtype=float)]) + 1
-        rows[:, column] = known
         size = _size(step, column)
-        answers = np.vstack([_answers(step, asked)[:, at : at + size] for asked in (unknown, rows)])
+        answers = np.vstack([_answers(step, column, asked)[:, at : at + size] for asked in (_unknown(known), known)])
         at += size
-        found.append(Block(build.node("Gather", build.number(answers), _index(build, block, known)), size, build.dtype))
+        index = category_index(build, block, known)
+        found.append(Block(build.node("Gather", build.number(answers), index), size, build.dtype))
     return found
 
 
-def _answers(step: Any, rows: np.ndarray) -> np.ndarray:
+def _unknown(known: np.ndarray) -> np.ndarray:
+    """A value that is none of the known ones, in an array of their type."""
+    if known.dtype.kind in "OUS":
+        return np.array(["\0unknown"], dtype=object)
+    if known.dtype.kind == "M":
+        return np.array([known[~np.isnat(known)].max(initial=np.datetime64(0, "D")) + np.timedelta64(1, "D")])
+    return np.array([2 * np.nanmax([0, *known.astype(float)]) + 1])
+
+
+def _answers(step: Any, column: int, values: np.ndarray) -> np.ndarray:
+    """An encoder's answers to these values of a column, beside known values of the other columns."""
+    columns = [np.repeat(known[:1], len(values)) for known in step.categories_]
+    columns[column] = values
+    rows = pd.DataFrame({at: pd.Series(one, dtype=one.dtype) for at, one in enumerate(columns)})
     try:
         found = step.transform(rows)
     except ValueError:  # an unknown value that the encoder refuses
-        found = np.zeros((len(rows), sum(_size(step, column) for column in range(rows.shape[1]))))
+        found = np.zeros((len(rows), sum(_size(step, at) for at in range(len(columns)))))
     return np.asarray(found.toarray() if issparse(found) else found, dtype=float)
 
 
@@ -143,17 +178,16 @@ def _size(step: Any, column: int) -> int:
     return len(step.encodings_) // len(step.categories_) if hasattr(step, "encodings_") else 1
 
 
-def _index(build: Builder, block: Block, known: np.ndarray) -> str:
+def category_index(build: Builder, block: Block, known: Sequence[Any]) -> str:
     """The position of each row's value among the known ones, from 1; 0 for an unknown value."""
     column = build.shaped(block.name, -1)
     if block.kind == "string":
-        keys = [MISSING if column_facts.is_missing(one) else str(one) for one in known]
-        numbered = {key: position for position, key in enumerate(keys, 1)}
+        numbered = {block.values.text(one): position for position, one in enumerate(known, 1)}
         return build.node(
             "LabelEncoder", column, domain="ai.onnx.ml", keys_strings=list(numbered),
             values_int64s=list(numbered.values()), default_int64=0,
         )  # fmt: skip
-    values = np.asarray(known, dtype=float)
+    values = _floats(known)
     numbers = build.shaped(build.cast(column, build.dtype), -1, 1)
     hits = build.node("Equal", numbers, build.number(values))
     if np.isnan(values).any():

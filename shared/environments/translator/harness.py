@@ -22,6 +22,10 @@ Answer = Callable[[Arrays], dict[str, Any]]  # inputs of a batch → outputs
 Ready = Callable[[dict[str, Any]], Answer]  # signature → answer
 Load = Callable[[Path, str], Ready]  # folder, file → ready
 
+# Beside the arrays of a batch: the cells of its rows in their file, if the signature has `reads_cells`. Beside
+# its outputs: for each row, the first column that the user's library reads differently, or -1.
+CELLS, MISREAD = ".cells", ".misread"
+
 caveats: list[str] = []  # likely causes of any later failure, such as another version; its message ends with them
 _PAUSE = 0.01  # seconds between checks for new inputs
 
@@ -90,9 +94,13 @@ def _round(answer: Answer, signature: dict[str, Any], inputs: Path, out: Path, *
     with np.load(inputs, allow_pickle=False) as arrays:
         for batch in sorted({key.split("/", 1)[0] for key in arrays.files}):
             try:
-                answers = answer({one["name"]: arrays[f"{batch}/{one['name']}"] for one in signature["inputs"]})
-                names = list(answers) if all_outputs else [one["name"] for one in signature["outputs"]]
-                outputs |= {f"{batch}/{name}": _plain(answers[name]) for name in names}
+                given = [one["name"] for one in signature["inputs"]]
+                wanted = [one["name"] for one in signature["outputs"]]
+                if f"{batch}/{CELLS}" in arrays.files:
+                    given.append(CELLS)
+                    wanted.append(MISREAD)
+                answers = answer({name: arrays[f"{batch}/{name}"] for name in given})
+                outputs |= {f"{batch}/{name}": _plain(answers[name]) for name in (answers if all_outputs else wanted)}
             except Exception as error:  # the error is the answer to this batch
                 errors[batch] = f"{type(error).__name__}: {error}"[:300]
     (out / f"{inputs.stem}.json").write_text(json.dumps(errors), "utf-8")

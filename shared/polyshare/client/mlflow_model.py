@@ -46,7 +46,7 @@ class OnnxModel:
 
     def _feed(self, data: Any) -> dict[str, Any]:
         only = self._inputs[0].name if len(self._inputs) == 1 else None
-        if self._rules.get("encoding") and isinstance(data, pd.DataFrame):
+        if (self._rules.get("encoding") or self._rules.get("texts")) and isinstance(data, pd.DataFrame):
             data = self._encode(data)
         elif only and (isinstance(data, np.ndarray) or only not in data):
             data = {only: data}
@@ -57,7 +57,7 @@ class OnnxModel:
 
     def _encode(self, frame: pd.DataFrame) -> dict[str, Any]:
         """As `polyshare run` reads a table; its notices become warnings."""
-        inputs = [{"name": one.name, "dtype": "float64", "shape": one.shape} for one in self._inputs]
+        inputs = [{"name": one.name, "dtype": _type_of(one), "shape": one.shape} for one in self._inputs]
         report = Report()
         try:
             table = records.of_frame("the table", frame, report)
@@ -69,15 +69,24 @@ class OnnxModel:
             raise Invalid(f"{values.gap(row, table.file)} has no value, and this model needs one")
         for line in report.text():
             warnings.warn(line, stacklevel=4)
+        for one in self._inputs:
+            takes_no_gaps = _type_of(one) in ("int64", "bool")
+            if takes_no_gaps and (row := first_nan([values.arrays[one.name]])) is not None:
+                raise Invalid(f"{table.where(row)} has no value for {one.name}, and this model needs one")
         return values.arrays
 
 
 _load_pyfunc = OnnxModel  # MLflow calls it with the path
 
 
+def _type_of(one: Any) -> str:
+    """The name of an input's type in ONNX."""
+    return str(one.type).removeprefix("tensor(").removesuffix(")")
+
+
 def _convert(values: Any, wanted: Any) -> Any:
     """An array with the type of an input, and its shape if the sizes are fixed."""
-    name = wanted.type.removeprefix("tensor(").removesuffix(")")
+    name = _type_of(wanted)
     array = np.asarray(values, dtype=_TYPES.get(name, name))
     if name == "string":
         array = np.where(pd.isna(array), "", array)  # the models' form of a missing text

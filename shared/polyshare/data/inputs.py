@@ -10,13 +10,13 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data import encoding, layout
+from polyshare.data import encoding, layout, text_inputs
 from polyshare.data.files import charsets, formats, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import LAYOUT, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
-from polyshare.data.table import Table, texts
+from polyshare.data.table import Table
 
 Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json
 _FREE_SIZE = 224  # pixels, if the model takes images of any size
@@ -55,12 +55,13 @@ class Reader:
     options: Options
     report: Report
     labelled: bool = False  # whether a further last column is the target
+    texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
 
     @classmethod
     def of(
         cls, signature: Mapping[str, Any], report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
     ) -> Reader:
-        """From a signature's inputs, encoding, target and reading. `own` data are those that the model learnt from."""
+        """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
         reading = signature.get("reading") or {}
         stored = reading.get("parameters", {})
         kept = {name: value for name, value in stored.items() if own or name not in (*LAYOUT, "decimal")}
@@ -69,7 +70,8 @@ class Reader:
         features = signature.get("encoding") or []
         is_numbered = all(map(str.isdecimal, [*encoding.columns_of(features), target or "0"]))
         had_header = reading.get("header", not is_numbered)
-        return cls(signature["inputs"], features, reading.get("columns", []), had_header, target, options, report)
+        columns, texts = reading.get("columns", []), signature.get("texts") or {}
+        return cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
 
     def read(self, source: Source, most: int | None = None) -> Values:
         """The values in a file; of a table at most `most` rows."""
@@ -82,7 +84,7 @@ class Reader:
         return self.of_table(self.table(source, most))
 
     def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
-        names = encoding.columns_of(self.encoding) or [one["name"] for one in self.inputs]
+        names = encoding.columns_of(self.encoding) or self._text_columns() or [one["name"] for one in self.inputs]
         takes_one_text = [one["dtype"] for one in self.inputs] == ["string"] and _width(self.inputs[0]) == 1
         if self.encoding:
             expected = Expected(
@@ -116,6 +118,9 @@ class Reader:
             name = self._only(table.file)["name"]
             x = encoding.apply(self.encoding, table, self.options, self.report)
             return Values({name: x}, table, {name: [one["column"] for one in self.encoding]})
+        if table.has_header and any(map(table.find, names := self._text_columns())):
+            self._ignore(table, names)
+            return self._values(table, [encoding.match(table, names)])
         names = [one["name"] for one in self.inputs]
         are_columns = all(
             _width(one) == 1 or (_width(one) is None and one["name"] in table.columns) for one in self.inputs
@@ -124,6 +129,11 @@ class Reader:
             self._ignore(table, names)
             return self._values(table, [[name] for name in encoding.match(table, names)])
         return self._by_position(table)
+
+    def _text_columns(self) -> list[str]:
+        """The names of the columns of the only input, if it takes texts and the model knows their names."""
+        rules = self.texts.get(self.inputs[0]["name"], []) if len(self.inputs) == 1 else []
+        return [rule["column"] for rule in rules if "column" in rule]
 
     def _by_position(self, table: Table) -> Values:
         """Give the columns to the inputs in their order."""
@@ -165,7 +175,8 @@ class Reader:
         arrays, origins = {}, {}
         for one, names in zip(self.inputs, columns, strict=True):
             if one["dtype"] == "string":
-                array = np.array([texts(table.columns[name]).to_pylist() for name in names], dtype=object).T
+                rules = zip(names, self.texts.get(one["name"]) or [{}] * len(names), strict=True)
+                array = np.column_stack([text_inputs.read(table, name, rule, self.options) for name, rule in rules])
             else:
                 array = encoding.apply([{"column": name} for name in names], table, self.options, self.report)
             arrays[one["name"]], origins[one["name"]] = array, names
@@ -201,9 +212,18 @@ class Reader:
             return None
         arrays = {name: np.array(values) for name, values in fields.items()}
         is_only_column = len(encoding.columns_of(self.encoding)) == 1 and self.inputs[0]["name"] not in fields
-        if is_only_column or any(array.dtype == object for array in arrays.values()):
+        has_text_rules = any(self.texts.values()) and all(array.ndim == 1 for array in arrays.values())
+        if (
+            is_only_column
+            or (has_text_rules and self._are_columns(fields))
+            or any(array.dtype == object for array in arrays.values())
+        ):
             return None
         return arrays
+
+    def _are_columns(self, fields: Iterable[str]) -> bool:
+        """Whether each field has one value of each row, and not the values of one row."""
+        return set(fields) <= {*self._text_columns(), *(one["name"] for one in self.inputs if _width(one) == 1)}
 
     def _named(self, source: Source, arrays: dict[str, np.ndarray]) -> dict[str, np.ndarray]:
         names = [one["name"] for one in self.inputs]

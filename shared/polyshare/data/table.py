@@ -6,7 +6,7 @@ import datetime
 import itertools
 import re
 import unicodedata
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, TypeAlias
@@ -35,6 +35,8 @@ class Table:
     unnamed: frozenset[str] = frozenset()  # columns that the header has no name for
     margin: int = 0  # empty columns that followed these in a file without a header
     nominal: frozenset[str] = frozenset()  # columns that the file declares as categories, even if they have numbers
+    # If the format has nulls: by column, the lines whose empty cell is an empty text, and not a null.
+    empty_texts: Mapping[str, Sequence[int]] | None = field(default=None, compare=False)
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
 
     def __len__(self) -> int:
@@ -58,6 +60,10 @@ class Table:
         if found is None:
             raise Unreadable(f"{self.file} has no column {name[:80]!r}; it has {listed(self.columns, 20)}{advice}")
         return found
+
+    def has_empty_text(self, column: str) -> np.ndarray:
+        """For each row, whether the file states an empty text in this column, as opposed to a missing value."""
+        return np.isin(self.lines, (self.empty_texts or {}).get(column, []))
 
     def without(self, rows: np.ndarray) -> Table:
         """The table without the rows at these positions."""

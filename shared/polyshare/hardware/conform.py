@@ -154,6 +154,7 @@ def _signature(known: certificate.Certificate) -> dict[str, Any]:
         ],
         "sizes": known.inputs.sizes,
         **known.rules(),
+        "reads_cells": "file" in known.inputs.answered,
         "rows": known.inputs.rows,
         "row_size": known.inputs.row_size,
         "calibrated": known.reduction and known.reduction.calibrated,

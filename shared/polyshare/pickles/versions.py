@@ -15,6 +15,7 @@ from typing import IO
 
 TRANSLATORS = ("uv:translator-sklearn", "uv:translator-boosting")  # the environments that load such files
 
+_OPTIONAL = ("imbalanced-learn",)  # packages that the translators lack, and that save no version
 _CHUNK, _OVERLAP = 1024 * 1024, 1024
 _OLDER_LIGHTGBM = "4.6 or older"
 _VERSION = rb"(\d{1,3}\.\d{1,3}(?:\.\d{1,3})?(?:(?:rc|\.post|\.dev)\d)?)"
@@ -27,12 +28,13 @@ _MARKS = (  # a package or a trait, and a pattern whose groups are its version; 
     ("lightgbm", rb"tree(?:\n|\\\\n)version=v(\d)"),
     ("lightgbm", rb"lightgbm\.(?:sklearn|basic)"),
     ("catboost", rb"catboost\.core"),
+    ("imbalanced-learn", rb"imblearn\."),
     ("class trees", rb"TreeClassifier"),
     ("calibration", rb"sklearn\.calibration"),
     ("lightgbm 4.7", rb"_fitted_with_feature_names"),
     ("numpy 2", rb"numpy\._core"),
 )
-_BROKEN = (OSError, ValueError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
+BROKEN = (OSError, ValueError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
 
 
 def saved_with(file: IO[bytes], limit: int = 8 * 1024**3) -> dict[str, str]:
@@ -46,8 +48,8 @@ def saved_with(file: IO[bytes], limit: int = 8 * 1024**3) -> dict[str, str]:
     found: dict[str, str] = {}
     data = b""
     file.seek(0)
-    with suppress(*_BROKEN):  # the loader reports it
-        for chunk in _chunks(file, start):
+    with suppress(*BROKEN):  # the loader reports it
+        for chunk in chunks(file, start):
             data = data[-_OVERLAP:] + chunk
             for package, pattern in _MARKS:
                 if mark := re.search(pattern, data, re.DOTALL):
@@ -74,6 +76,11 @@ def differing(saved: Mapping[str, str], installed: Mapping[str, str], parts: int
     }
 
 
+def lacking(saved: Mapping[str, str], installed: Mapping[str, str]) -> list[str]:
+    """The packages that a file needs and that are not installed."""
+    return [name for name in _OPTIONAL if name in saved and name not in installed]
+
+
 def is_misread(saved: Mapping[str, str], other: Mapping[str, str]) -> bool:
     """Whether newer packages load a file without an error, but answer differently. `other` is from `differing`."""
     has_counts = "class trees" in saved and () < _numbers(other.get("scikit-learn", "")) < (1, 4)
@@ -94,6 +101,8 @@ def requirements(saved: Mapping[str, str]) -> list[str]:
             lines += [f"xgboost-cpu{small}; platform_machine=='x86_64'", f"xgboost{pin}; platform_machine!='x86_64'"]
         elif version:
             lines.append(name + pin)
+        elif name in _OPTIONAL:
+            lines.append(name)
     if "scikit-learn" not in saved and (before("xgboost", 3, 1, 3) or before("lightgbm", 4)):
         lines.append("scikit-learn<1.6" if before("xgboost", 3) or before("lightgbm", 4) else "scikit-learn<1.8")
     if "numpy 2" not in saved and (before("scikit-learn", 1, 4, 2) or before("xgboost", 2, 1) or before("lightgbm", 4)):
@@ -107,7 +116,7 @@ def _numbers(version: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d+", version)))
 
 
-def _chunks(file: IO[bytes], start: bytes) -> Iterator[bytes]:
+def chunks(file: IO[bytes], start: bytes) -> Iterator[bytes]:
     """The decompressed content of a pickle or a skops archive; nothing for other files."""
     if start.startswith(b"PK\x03\x04"):
         with zipfile.ZipFile(file) as archive:

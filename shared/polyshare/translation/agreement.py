@@ -17,6 +17,7 @@ Verdict = Literal["agrees", "agrees_except", "agrees_on_generated_inputs", "appr
 
 JUDGED = (
     "test",
+    "file",
     "random",
     "edge",
     "branch",
@@ -225,7 +226,7 @@ def _unanswered(measured: Measured) -> list[str]:
             compared += one.both
             if one.onnx_failed:
                 reasons.append(f"ONNX Runtime failed on {one.onnx_failed} of {one.rows} {origin} rows")
-            if one.native_refused and origin in ("test", "random", "edge", "again"):
+            if one.native_refused and origin in ("test", "file", "random", "edge", "again"):
                 reasons.append(f"the native model refused {one.native_refused} of {one.rows} {origin} rows")
     if compared < MIN_ROWS:
         reasons.append(f"only {compared} rows were answered by both: at least {MIN_ROWS} are needed")

@@ -100,6 +100,15 @@ class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
     idf: float | None = None
 
 
+class TextRule(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How a column of a table becomes texts of the model's input (polyshare.data.text_inputs)."""
+
+    column: str = ""  # its name, if that is not the input's
+    spellings: dict[str, str] = {}  # the text for some cells of files without types; "" is a missing value
+    empty: str = ""  # the text for an empty text of a file with types
+    dates: bool = False
+
+
 class Reading(msgspec.Struct, frozen=True):
     """How the table that a model was trained on was read."""
 
@@ -186,6 +195,7 @@ class Inputs(msgspec.Struct, frozen=True):
     example: bool = False  # whether the user chose the registered data, instead of the model's own dataset
     row_size: int = 0  # numbers in a row's inputs and outputs, if they are so many that batches are small
     differing: list[str] = []  # some inputs without agreement, by their place
+    texts: dict[str, list[TextRule]] = {}  # for each column of the inputs that take categories as texts
 
 
 class Certificate(msgspec.Struct, frozen=True):
@@ -212,19 +222,27 @@ class Certificate(msgspec.Struct, frozen=True):
     def rules(self) -> dict[str, Any]:
         """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
         nan = self.inputs.answered.get("nan")
-        labels = next((one.classes for one in self.outputs if one.classes), [])  # format 2 has only these
         found = {
             "encoding": self.inputs.encoding,
+            "texts": self.inputs.texts,
             "target": self.inputs.target,
             "reading": self.inputs.reading,
             "example": self.inputs.example,
             "ranges": {one.name: one.hints.get("range") for one in self.inputs.signature},
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
-            "classes": self.classes or labels,
+            "classes": self._typed_classes(),
             "processing": self.processing,
             "reduced": self.reduction and self.reduction.dtype,
         }
         return dict(msgspec.to_builtins(found))
+
+    def _typed_classes(self) -> list[Any]:
+        """The classes in the type of the label. `classes` has integers for booleans and whole floats."""
+        if not self.classes:
+            return next((one.classes for one in self.outputs if one.classes), [])  # format 2 has only these
+        dtype = next((one.dtype for one in self.outputs if one.role == "label"), "")
+        kind = {"bool": bool, "float64": float}.get(dtype)
+        return [kind(one) if kind and isinstance(one, int) else one for one in self.classes]
 
     def _repr_html_(self) -> str:
         measures = [

@@ -38,6 +38,8 @@ class Converted(msgspec.Struct, frozen=True):
     stages: bool = False  # whether predict.py can return intermediate values
     native: dict[str, Any] = {}  # passed from translate.py to predict.py
     features: list[str] = []  # the names of the columns that the model was fitted on, if it keeps them
+    texts: dict[str, list[certificate.TextRule]] = {}  # how files become the inputs that take categories as texts
+    reads_cells: bool = False  # whether predict.py can read registered rows from their cells, as the model's user does
     caveats: list[str] = []  # likely causes of a failure
     processing: certificate.Processing | None = None
 
@@ -184,6 +186,7 @@ def _inputs(
         example=options.example,
         row_size=facts.row_size,
         differing=[one[:200] for one in differing[:20]],
+        texts=converted.texts,
     )
 
 

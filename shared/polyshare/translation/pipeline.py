@@ -189,6 +189,8 @@ def _pass(
     described = runs.native.signature
     document = {**msgspec.to_builtins(converted), "target": described.target, "reading": described.reading}
     document["encoding"] = converted.encoding(described)
+    if described.encoding or described.reading:  # our own reader made the training data
+        document["reads_cells"] = False
     signature = runs.write(f"signature-{attempt}.json", document)
     files = {path.name: path for path in (candidate, candidate.with_name(DATA)) if path.exists()}
     files |= {"signature.json": signature, "options.json": runs.write(f"gate-options-{attempt}.json", chosen)}

@@ -88,7 +88,6 @@ def _feed(wanted: list[Any], inputs: dict[str, np.ndarray]) -> dict[str, np.ndar
 def _differ(native: np.ndarray, onnx: np.ndarray) -> np.ndarray:
     """Rows whose label differs, or a number by more than 1e-3 of the column's size."""
     onnx = onnx.reshape(native.shape)
-    native = native.astype(int) if native.dtype.kind == "b" else native  # as ONNX has classes
     if native.dtype.kind not in "f":
         differ = native.astype(str) != onnx.astype(str)
     else:

@@ -32,3 +32,9 @@ def test_a_version_across_two_chunks_is_whole() -> None:
 def test_a_pickle_cannot_choose_other_packages() -> None:
     data = pickle.dumps({"_sklearn_version": "1.5.2\nother-package"})
     assert versions.requirements(versions.saved_with(io.BytesIO(data))) == ["scikit-learn==1.5.2"]
+
+
+def test_imbalanced_learn_is_required_beside_the_saved_versions() -> None:
+    saved = versions.saved_with(io.BytesIO(pickle.dumps({"imblearn.pipeline": 0, "_sklearn_version": "1.9.1"})))
+    assert versions.lacking(saved, {"scikit-learn": "1.9.1"}) == ["imbalanced-learn"]
+    assert versions.requirements(saved) == ["scikit-learn==1.9.1", "imbalanced-learn"]

@@ -59,8 +59,9 @@ def of_pickle(connection: Connection, model: AssetDocument, file: str | None, pr
         has = queries.environment(connection, image)
         with open_file(connection, model, native.file) as opened:
             saved = versions.saved_with(opened)
-        if other := versions.differing(saved, {name.removesuffix("-cpu"): one for name, one in has.packages.items()}):
-            names = " and ".join(map(" ".join, other.items()))
+        installed = {name.removesuffix("-cpu"): one for name, one in has.packages.items()}
+        other = map(" ".join, versions.differing(saved, installed).items())
+        if names := " and ".join([*other, *versions.lacking(saved, installed)]):
             progress.note(f"{native.file} was saved with {names}: getting these packages")
             try:
                 return _register(connection, model, versions.requirements(saved), image, progress)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import itertools
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -14,7 +15,7 @@ import pyarrow.compute as pc
 from polyshare.data.files import delimited, grid
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.report import Report, Unreadable
-from polyshare.data.table import Cells, Table, as_text, check_size
+from polyshare.data.table import Cells, Table, as_text, check_size, flags
 
 _BATCH = 2000  # JSON rows that are converted at once
 _RARE_SHARE = 0.5  # a field is rare if a smaller share of the rows has a value for it
@@ -35,7 +36,8 @@ def of_parquet(file: str, data: Bytes, report: Report, most: int | None) -> Tabl
         found = found.flatten()
     pairs = zip(found.column_names, map(_cells, found.columns), strict=True)
     columns = sorted(pairs, key=lambda pair: pair[0] not in index)  # pandas stores its index last
-    return _table(file, columns, np.arange(1, len(found) + 1), report)
+    empty = {name: _empty_rows(column) + 1 for name, column in zip(found.column_names, found.columns, strict=True)}
+    return _table(file, columns, np.arange(1, len(found) + 1), report, empty)
 
 
 def of_json(file: str, text: Any, report: Report, most: int | None) -> Table:
@@ -54,14 +56,16 @@ def of_json(file: str, text: Any, report: Report, most: int | None) -> Table:
 def of_frame(file: str, frame: Any, report: Report) -> Table:
     """A table of pandas."""
     columns = []
+    empty = {}
     for name, series in frame.items():
         if series.dtype.kind in "fiu":
             cells = pa.array(series)
         else:
             values = zip(series, series.isna(), strict=True)
             cells = pa.array(["" if is_missing else as_text(value) for value, is_missing in values], pa.string())
+            empty[str(name)] = np.flatnonzero(series.isin([""])) + 1
         columns.append((str(name), pa.chunked_array([cells])))
-    return _table(file, columns, np.arange(1, len(frame) + 1), report)
+    return _table(file, columns, np.arange(1, len(frame) + 1), report, empty)
 
 
 def parse(file: str, text: str | bytes, line: int = 1) -> Any:
@@ -123,6 +127,7 @@ def _is_list_of(value: Any, kind: type) -> bool:
 def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Table:
     chunks: dict[str, list[Any]] = {}
     nested: set[str] = set()
+    empty: dict[str, list[int]] = {}  # the lines with an empty text
     lines: list[int] = []
     first: list[str] = []  # the fields of the first row
     longest: list[str] = []  # the fields of the longest row
@@ -137,6 +142,8 @@ def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Tabl
             values = [row.get(name) for row in flat]
             if list in set(map(type, values)):
                 nested.add(name)
+            if "" in values:
+                empty.setdefault(name, []).extend(batch[at][0] for at, value in enumerate(values) if value == "")
             if name not in chunks:
                 chunks[name] = [pa.repeat("", len(lines))]
             chunks[name].append(pa.array(list(map(as_text, values)), pa.string()))
@@ -145,7 +152,7 @@ def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Tabl
         raise Unreadable(f"{file} has no rows")
     cells = {name: pa.chunked_array(parts) for name, parts in chunks.items()}
     columns = [(name, None if name in nested else cells[name]) for name in _field_order(cells, first, longest)]
-    return _table(file, columns, np.array(lines), report)
+    return _table(file, columns, np.array(lines), report, empty)
 
 
 def _field_order(columns: dict[str, Cells], first: list[str], longest: list[str]) -> list[str]:
@@ -199,9 +206,21 @@ def _cells(column: Cells) -> Cells | None:
         return None
 
 
-def _table(file: str, columns: list[tuple[str, Cells | None]], lines: np.ndarray, report: Report) -> Table:
+def _empty_rows(column: Cells) -> np.ndarray:
+    """The positions of the empty texts in a column of any type."""
+    kind = column.type.value_type if pa.types.is_dictionary(column.type) else column.type
+    if kind not in (pa.string(), pa.large_string()):
+        return np.zeros(0, np.int64)
+    return np.flatnonzero(flags(pc.equal(column.cast(kind), "").fill_null(False)))
+
+
+def _table(
+    file: str, columns: list[tuple[str, Cells | None]], lines: np.ndarray, report: Report, empty: Mapping[str, Any]
+) -> Table:
+    """`empty` has the lines with an empty text, by column."""
     for name, cells in columns:
         if cells is None:
             report.warn(f"{file}: column {name[:80]!r} is left out, because it has lists or bytes")
     kept = [(name, cells) for name, cells in columns if cells is not None]
-    return grid.named(file, [name for name, _ in kept], [cells for _, cells in kept], lines, "", report)
+    table = grid.named(file, [name for name, _ in kept], [cells for _, cells in kept], lines, "", report)
+    return replace(table, empty_texts={name.strip(): found for name, found in empty.items()})

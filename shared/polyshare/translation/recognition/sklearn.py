@@ -43,5 +43,5 @@ def _modules(path: Path) -> bytes | None:
         return schema
     head = content.head(path)
     pickle = content.unpacked(content.head(path, 1024 * 1024) if head.startswith(b"BZh") else head)  # a whole block
-    named = b"sklearn." in pickle or _BOOSTERS.search(pickle)
+    named = b"sklearn." in pickle or b"imblearn." in pickle or _BOOSTERS.search(pickle)
     return pickle if content.is_pickle(pickle) and named else None

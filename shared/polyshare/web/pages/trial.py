@@ -32,7 +32,7 @@ class Trial:
 
     encoding: Sequence[Feature]  # empty if the model takes no table
     rows: Sequence[Sequence[float | None]]
-    classes: Sequence[str | float]
+    classes: Sequence[str | float | bool]
     refuses_nan: bool
     numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
 

@@ -236,7 +236,7 @@ def catboost_poisson(folder: Path) -> None:
     _catboost(folder, diabetes(), loss_function="Poisson")
 
 
-@add(CATBOOST, refused=r"categorical features to ONNX \(features \[2\]\).*encode them as numbers")
+@add(CATBOOST, refused=r"categorical features to ONNX \(columns 2\).*encode them as numbers")
 def catboost_categories(folder: Path) -> None:
     import catboost
 

@@ -222,7 +222,7 @@ const show = (name, { type, data, dims }) => {
   const isNamed = classes.length > 1 && classes.length === data.length, isShare = values.every((value) => value >= 0 && value <= 1.0001);
   if (!type.startsWith("float") || values.length < 2 || !(isShare || isNamed)) {
     const isIndex = type.includes("int") && classes.every((one) => Number.isNaN(Number(one)));
-    const text = (value) => (isIndex && classes[value]) || (typeof value === "number" ? Number(value.toPrecision(6)) : value);
+    const text = (value) => (type === "bool" && String(Boolean(value))) || (isIndex && classes[value]) || (typeof value === "number" ? Number(value.toPrecision(6)) : value);
     return make("p", {}, make("b", { textContent: `${name}: ` }), values.slice(0, 20).map(text).join(", ") + (data.length > 20 ? ` … (${dims.join(" × ")})` : ""));
   }
   const best = [...data].map((value, index) => ({ value, index: isNamed ? classes[index] : index })).sort((one, other) => other.value - one.value).slice(0, 10);

@@ -1,0 +1,114 @@
+"""`run` answers as the model's own `predict` does, for every kind of column, missing value and label."""
+
+from __future__ import annotations
+
+import csv
+import json
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from polyshare.client.mlflow_model import OnnxModel
+from polyshare.hardware.conform import conform
+from polyshare.hardware.providers import Target, named
+from polyshare.hardware.run import InputFile
+from polyshare.hardware.run import run as run_onnx
+from polyshare.translation import certificate
+from polyshare.translation.pipeline import Options, TranslationFailed
+from tests.support.paths import CACHE
+from tests.support.translation.workshop import Workshop, run
+
+pytestmark = pytest.mark.slow
+
+CPU, EXAMPLE = Target(named("cpu")), Options(example=True)
+SEEDS = [
+    *((seed, "") for seed in range(3)),
+    *(pytest.param(seed, "", marks=pytest.mark.exhaustive) for seed in range(3, 24)),
+    *(pytest.param(seed, "lightgbm", marks=pytest.mark.exhaustive) for seed in range(4)),
+    pytest.param(1, "xgboost", marks=pytest.mark.exhaustive),
+]
+
+
+def predictions(model, file):
+    output = file.with_name("answers.csv")
+    run_onnx(model, [InputFile("", file)], CPU, cache=CACHE, output=output)
+    with output.open(newline="") as opened:
+        return list(csv.DictReader(opened))
+
+
+@pytest.mark.filterwarnings("ignore:notice")
+@pytest.mark.parametrize(("seed", "booster"), SEEDS)
+def test_run_answers_as_predict_does(seed, booster, tmp_path):
+    environment = "uv:translator-boosting" if booster else "uv:translator-sklearn"
+    run(environment, "-P", "-m", "tests.support.translation.frames", str(seed), str(tmp_path), booster)
+    expected = json.loads((tmp_path / "expected.json").read_text())
+    made = Workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
+    document = certificate.decode(made.certificate.read_bytes())
+    assert (document.verdict, document.inputs.answered["file"].both) == ("agrees", 300)
+    for suffix in ("parquet", "csv", "jsonl"):
+        rows = predictions(made.model, tmp_path / f"fresh.{suffix}")
+        kept = [at for at, is_lost in enumerate(expected["lost_in_csv"]) if suffix != "csv" or not is_lost]
+        assert len(kept) > 30
+        assert [rows[at]["label"] for at in kept] == [expected["labels"][at] for at in kept], suffix
+        for label, shares in expected["probabilities"].items():
+            found = [float(rows[at][f"probabilities_{label}"]) for at in kept]
+            np.testing.assert_allclose(found, np.array(shares)[kept], atol=1e-5, err_msg=suffix)
+    frame = pd.read_parquet(tmp_path / "fresh.parquet")
+    assert list(map(str, OnnxModel(str(made.model)).predict(frame)["label"])) == expected["labels"]
+
+
+@pytest.mark.exhaustive
+def test_conform_generates_the_same_rows_of_the_file(tmp_path):
+    run("uv:translator-sklearn", "-P", "-m", "tests.support.translation.frames", "0", str(tmp_path))
+    made = Workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
+    found = conform(made.model.parent, CPU, cache=CACHE, data=tmp_path / "test")
+    assert (found.outcome, found.as_certified, found.rows["file"]) == ("MATCH", True, 300)
+
+
+_TOWNS = """
+import pathlib, sys, joblib, numpy, pandas
+from sklearn.linear_model import LogisticRegression
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import OneHotEncoder
+X = pandas.DataFrame({{"shop": ["a", "b", "c"] * 40, "town": pandas.Series({towns} * 30, dtype=object)}})
+{advice}
+model = make_pipeline(OneHotEncoder(handle_unknown="ignore"), LogisticRegression()).fit(X, [0, 0, 1, 1] * 30)
+folder = pathlib.Path(sys.argv[1])
+for name in ("model", "test"):
+    (folder / name).mkdir(parents=True)
+joblib.dump(model, folder / "model" / "model.joblib")
+X[["town", "shop"]].to_csv(folder / "test" / "rows.csv", index=False, na_rep="NULL")
+"""
+
+
+def towns(folder, values, advice=""):
+    run("uv:translator-sklearn", "-c", _TOWNS.format(towns=values, advice=advice), str(folder))
+    return folder
+
+
+def test_gate_notices_a_reading_that_differs_from_that_of_pandas(tmp_path):
+    def forget_missing_words(program, out):
+        if program == "translate.py":
+            signature = json.loads((out / "signature.json").read_text())
+            signature["texts"]["X"][1]["spellings"] = {}
+            (out / "signature.json").write_text(json.dumps(signature))
+
+    trained = towns(tmp_path / "trained", "['Graz', 'Linz', None, None]")
+    with pytest.raises(TranslationFailed, match=r"rows\.csv, line 4, column 'town', which pandas reads as another"):
+        Workshop(tmp_path / "w", tamper=forget_missing_words).translate(trained, EXAMPLE)
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        "['Graz', 'Linz', None, numpy.nan]",
+        pytest.param("list(pandas.to_timedelta([1, 2, 3, 4], 'D'))", marks=pytest.mark.exhaustive),
+    ],
+)
+def test_advice_of_a_refusal_leads_to_a_translation(values, tmp_path):
+    with pytest.raises(TranslationFailed, match="column 'town'") as raised:
+        Workshop(tmp_path / "a").translate(towns(tmp_path / "refused", values), EXAMPLE)
+    advice = raised.value.message.partition("train again after ")[2]
+    made = Workshop(tmp_path / "b").translate(towns(tmp_path / "mended", values, advice), EXAMPLE)
+    assert made.metadata["agreement"] == "agrees"
