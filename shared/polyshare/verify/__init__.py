@@ -29,8 +29,9 @@ from pathlib import Path
 from polyshare.api import AssetDocument, LedgerProof
 from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Mismatch, PolyshareError
+from polyshare.pickles import recognition
 from polyshare.ports import TrustRoot, Validators
-from polyshare.verify.document import content_of
+from polyshare.verify.document import content_of, files_of
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
 from polyshare.verify.lookup import Profile, Registry
@@ -182,6 +183,7 @@ def verify_document(
         block.by,
         steps.revoked_sources,
         found.partial,
+        tuple(sorted({*found.pickles, *recognition.by_name(file.path for file in files_of(found.document))})),
     )
 
 

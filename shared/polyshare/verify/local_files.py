@@ -18,6 +18,7 @@ from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Undecided
+from polyshare.pickles import recognition
 from polyshare.ports import LARGEST_DOCUMENT
 from polyshare.verify.document import (
     DOCUMENT,
@@ -46,6 +47,7 @@ class LocalFiles:
     content_root: bytes | None = None  # of files that the caller hashed, to be compared with the document
     partial: bool = False  # whether the asset has files that were not checked
     others: Sequence[LocalFiles] = ()  # further assets with the same content
+    pickles: Sequence[str] = ()  # the paths of those among the files
 
 
 def identify(
@@ -118,7 +120,8 @@ def _documented(
         return LocalFiles(document, [Check("files", Outcome.OPEN, detail)])
     present = comparison.present
     detail = f"{_count(len(present))}, {sum(one.size for one in present):,} bytes, as registered"
-    return _matching(document, detail, len(present), len(expected), comparison.missing)
+    matching = _matching(document, detail, len(present), len(expected), comparison.missing)
+    return replace(matching, pickles=recognition.on_disk({one.path: f"{folder}/{one.path}" for one in present}))
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,6 +212,7 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
         document,
         [Check("files", Outcome.PROVEN, f"this is {known}, as registered")],
         partial=(sealed_count(document) or len(listed)) > 1,
+        pickles=recognition.on_disk({known: str(path)}),
     )
 
 
@@ -239,7 +243,9 @@ def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFi
     if not matches:
         named = f"this file (SHA-256 {known[:16]}…)" if alone else f"these files (content root {known[:16]}…)"
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"no asset that you can read has {named}")])
-    return replace(matches[0], others=matches[1:])
+    pickles = recognition.on_disk({name: str(file) for name, file in found})
+    first, *others = (replace(one, pickles=pickles) for one in matches)
+    return replace(first, others=others)
 
 
 def _match(client: Registry, asset: str, known: str, alone: bool, checks: Sequence[Check]) -> LocalFiles | None:

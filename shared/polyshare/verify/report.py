@@ -15,6 +15,7 @@ from polyshare.api import AssetDocument, RevokedDocument
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.notebook_tables import table
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.ledger.record import FAILED
 from polyshare.verify.migrated import migration
@@ -72,6 +73,7 @@ class Report:
     vouched: str | None = None  # who vouches for the block
     revoked_sources: tuple[str, ...] = ()  # such as "dataset acme/digits@1"
     partial: bool = False  # whether the asset has files that were not checked
+    pickles: tuple[str, ...] = ()  # the asset's files that can run code when they are loaded
 
     @cached_property
     def claims(self) -> tuple[Check, ...]:
@@ -109,6 +111,16 @@ class Report:
         return f"VERIFIED: {found}" if found else "VERIFIED"
 
     @property
+    def notice(self) -> str:
+        """A caution about the asset's pickles; empty if it has none. It is no claim, and no part of the verdict."""
+        if not self.pickles or self.document is None:
+            return ""
+        caution = f"Loading a pickle can run code, which verification does not examine: {few(self.pickles)}."
+        if self.document.kind not in (Kind.MODEL.label, Kind.IMPORTED_MODEL.label):
+            return caution
+        return f"{caution} For the model's ONNX form, which runs no Python, use: polyshare translate {self.document.id}"
+
+    @property
     def subject(self) -> str:
         """The asset's kind and name, marked unless the ledger proves them; empty without a document."""
         document = self.document
@@ -119,7 +131,10 @@ class Report:
         return f"{document.kind.replace('_', ' ')} {name}" + ("" if is_proven else " (name not proven)")
 
     def _repr_html_(self) -> str:
-        rows = [("verdict", self.verdict, self.summary), *((one.label, one.outcome, one.detail) for one in self.claims)]
+        rows = [("verdict", self.verdict, self.summary)]
+        if self.notice:
+            rows.append(("notice", "", self.notice))
+        rows += [(one.label, one.outcome, one.detail) for one in self.claims]
         return table([{"claim": name, "outcome": outcome, "detail": detail} for name, outcome, detail in rows])
 
     @property
@@ -140,6 +155,8 @@ class Report:
             "path": self.path,
             "verdict": self.verdict,
             "summary": self.summary,
+            "notice": self.notice,
+            "pickles": list(self.pickles),
             "partial": self.partial,
             "asset": asset,
             "revoked": msgspec.to_builtins(self.revoked),

@@ -167,3 +167,11 @@ def test_try_has_the_classes_of_an_imported_model(http):
 )
 def test_malformed_evaluation_is_named(text):
     assert charts.evaluation(text.encode()).problem.startswith("evaluation.json can't be read")
+
+
+def test_asset_with_a_pickle_says_that_loading_it_can_run_code(http):
+    def page(name):
+        return get(http, f"/assets/{http.world.imported({name: b'weights'}).id}").body.decode()
+
+    assert re.search(r"can run code.*model\.joblib.*ONNX form.*polyshare translate", page("model.joblib"), re.DOTALL)
+    assert "can run code" not in page("model.skops")

@@ -213,6 +213,8 @@ def _colour(report: Report) -> str:
 
 def _print_report(report: Report) -> None:
     echo(style(report.summary, fg=_colour(report), bold=True))
+    if report.notice:
+        echo(style(report.notice, fg="yellow"))
     echo(f"{report.path}  {style(report.subject, bold=True)}" if report.subject else report.path)
     width = max((len(claim.label) for claim in report.claims), default=0)
     for claim in report.claims:

@@ -10,6 +10,7 @@ from msgspec import Meta
 
 from polyshare import api
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.selection import few
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
 from polyshare.operations.governance import govern
 from polyshare.operations.reading.content import each_file
@@ -19,6 +20,7 @@ from polyshare.operations.reading.lineage import children, lacks_ancestors
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
+from polyshare.pickles import recognition
 from polyshare.verify.document import content_of, data_report, facts, files_of, scored_on
 from polyshare.web import pages
 from polyshare.web.pages import Page, charts, formats, trial, views
@@ -116,6 +118,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "data_report": data_report(document),
         "scored_on": scored_on(document),
         "files": files_of(document)[:_FILES],
+        "pickles": few(recognition.by_name(file.path for file in files_of(document))),
         "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
         "generations": views.generations(document.lineage, document.address),
         "children": made_from_it,

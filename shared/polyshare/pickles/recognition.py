@@ -1,0 +1,42 @@
+"""Finds the pickles among an asset's files. Loading a pickle can run any code; nothing here judges that code."""
+
+from __future__ import annotations
+
+import re
+import zipfile
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+
+from polyshare.pickles import versions
+
+# verify/javascript/page.html has the same pattern.
+_NAME = re.compile(
+    r"(\.(pkl|pickle|joblib|dill|pt|pt2|pth|ckpt)(\.(gz|bz2|xz|lzma|z))?|(^|/)(pytorch_model[^/]*|training_args)\.bin)$",
+    re.IGNORECASE,
+)
+_START = re.compile(rb"\x80[\x02-\x05]")  # the opcode PROTO, and its version
+_MOST_OPENED = 1000  # files; an asset can have millions
+
+
+def by_name(paths: Iterable[str]) -> list[str]:
+    """The paths whose names are usual for pickles, including the files of joblib and PyTorch."""
+    return list(filter(_NAME.search, paths))
+
+
+def on_disk(files: Mapping[str, str]) -> list[str]:
+    """The pickles among files, by name or by content. `files` has the place on disk of each path."""
+    opened = sorted(files, key=lambda path: path.count("/"))[:_MOST_OPENED]
+    return sorted({*by_name(files), *(path for path in opened if _has_pickle(files[path]))})
+
+
+def _has_pickle(place: str) -> bool:
+    with suppress(MemoryError, *versions.BROKEN), open(place, "rb") as file:
+        start = file.read(32)
+        file.seek(0)
+        if start.startswith(b"PK\x03\x04"):  # as torch.save writes
+            with zipfile.ZipFile(file) as archive:
+                return any(name.endswith("/data.pkl") for name in archive.namelist())
+        if not _START.match(start):
+            start = next(versions.chunks(file, start), b"")
+        return _START.match(start) is not None
+    return False
