@@ -40,8 +40,14 @@ def test_quoted_row_names_are_found_in_a_test_file_of_one_row(tmp_path):
 
 @pytest.mark.parametrize(
     ("header", "line"),
-    [("a,b", "{repeats},{n},1"), ("a,b", "{n}.5,{n},1"), ("id,b", "{n},{repeats},1"), ("a,b", "{n},1,{once}")],
-    ids=["repeated", "measured", "named by the header", "separator at the end"],
+    [
+        ("a,b", "{repeats},{n},1"),
+        ("a,b", "{n}.5,{n},1"),
+        ("id,b", "{n},{repeats},1"),
+        ("a,b", "{n},1,{once}"),
+        ("year,temp", "20{n},{n},{repeats}"),
+    ],
+    ids=["repeated", "measured", "named by the header", "separator at the end", "decimal comma"],
 )
 def test_other_surplus_cells_are_an_error(tmp_path, header, line):
     lines = [line.format(n=n, repeats=n % 3, once="x" * (n == 15)) for n in range(10, 30)]

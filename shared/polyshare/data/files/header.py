@@ -70,7 +70,11 @@ def find(
         names = sample.names(at)
         at += 1
         if sample.has_row_names(names, at, quoted=quoted):
-            report.notice(f"{file}: the header has one name too few, so each row's first cell is read as its row name")
+            text = f"{file}: the header has one name too few, so each row's first cell is read as its row name"
+            if quoted:
+                report.notice(text)
+            else:
+                report.warn(f"{text}. If another name is missing, add it to the header")
             names = ["", *names]
         if sample.has_units(at):
             report.notice(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise
 
 _MIN_ROWS = 5  # fewer unquoted rows can all have a surplus cell by mistake
 _FRACTION = re.compile(r"[-+]?\d*[.,]\d+(e[-+]?\d+)?", re.IGNORECASE)
@@ -29,7 +30,17 @@ def are_present(names: Sequence[str], rows: Sequence[list[str]], *, quoted: bool
     if _KEY.fullmatch(names[0]) and not _are_keys(second):  # the first name belongs to the first cells
         return False
     count_from_one = first == [str(number) for number in range(1, len(first) + 1)]
-    return count_from_one or sum(map(bool, last)) > len(last) / 2
+    if count_from_one:
+        return True
+    return sum(map(bool, last)) > len(last) / 2 and not _could_be_split_numbers(rows)
+
+
+def _could_be_split_numbers(rows: Sequence[list[str]]) -> bool:
+    """Whether the surplus cell can come from a comma in a number, as in 10,5 or 10,100."""
+    if any(_FRACTION.fullmatch(cell) for row in rows for cell in row):
+        return False
+    are_whole = [all(cell.lstrip("-").isdecimal() for cell in column) for column in zip(*rows, strict=True)]
+    return any(one and following for one, following in pairwise(are_whole[1:]))
 
 
 def _are_keys(cells: list[str]) -> bool:
