@@ -26,6 +26,7 @@ from polyshare.catalogue.tables import (
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.domain.job import RunnerState, RunState
+from polyshare.domain.saved import STOPPING
 from polyshare.errors import PolyshareError
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
@@ -136,10 +137,11 @@ def _start_waiting(ports: Ports) -> None:
 def _recover_jobs(ports: Ports) -> None:
     """Restart jobs that the runner lost, or fail them after the last attempt."""
     now = ports.clock.now()
+    must_stop = sa.exists().where(tables.stages.c.asset == jobs.c.asset, tables.stages.c.stage == STOPPING)
     started = sa.select(jobs).where(
         jobs.c.state.in_(STARTED),
         jobs.c.completion.is_(None),
-        jobs.c.last_report < now - _LOST_SECONDS,
+        sa.or_(jobs.c.last_report < now - _LOST_SECONDS, must_stop),
     )
 
     def recover(row: sa.Row[tuple[object, ...]]) -> None:

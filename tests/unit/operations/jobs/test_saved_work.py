@@ -130,6 +130,15 @@ def test_a_cancelled_training_that_does_not_stop_is_ended(world, model):
     assert not world.runner.queue
 
 
+def test_a_cancelled_training_that_keeps_reporting_is_ended(world, model):
+    attempt = Attempt(world)
+    cancel(world.ports, ALICE, model)
+    world.clock.time += 700
+    attempt.post("progress", stage="running")
+    wait(world, 1)
+    assert status(world.ports, ALICE, model).state == "failed"
+
+
 def test_the_checkpoints_of_a_lost_attempt_reach_the_next_ones_and_the_report(world, model):
     first = Attempt(world)
     with pytest.raises(Invalid, match="saved/checkpoints/"):
