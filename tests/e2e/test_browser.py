@@ -241,9 +241,8 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     machine.polyshare("dataset", "add", "parcels.csv", "--name", "parcels")
     open_asset(page, "local/parcels")
     expect(page.get_by_role("columnheader", name="weight")).to_be_visible()
-    machine.polyshare(
-        "model", "add", "--dataset", "local/parcels", "--image", "uv:sklearn", "--name", "late", "--follow"
-    )
+    training = ("--dataset", "local/parcels", "--image", "uv:sklearn", "--param", "missing=-999")
+    machine.polyshare("model", "add", *training, "--name", "late", "--follow")
     machine.polyshare("translate", "local/late", "--wait")
     open_asset(page, "local/late")
     open_tab(page, "Training")
@@ -258,7 +257,11 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
     expect(page.get_by_role("status")).to_contain_text("price is empty")
-    for typed, message in (("1e", "price is not a number."), ("1,234", "Write 1.234 or 1234.")):
+    for typed, message in (
+        ("-999,0", "price is missing"),
+        ("1e", "price is not a number."),
+        ("1,234", "Write 1.234 or 1234."),
+    ):
         page.get_by_label("price").fill(typed)
         page.get_by_role("button", name="Run").click()
         expect(page.get_by_role("status")).to_contain_text(message)

@@ -12,6 +12,8 @@ import msgspec
 from polyshare.api import AssetDocument
 from polyshare.context import Ports
 from polyshare.data.cells.spelling import BY_MARK
+from polyshare.data.options import Options
+from polyshare.data.report import Unreadable
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.errors import NotFound, PolyshareError
@@ -35,6 +37,7 @@ class Trial:
     classes: Sequence[str | float | bool]
     refuses_nan: bool
     numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
+    missing: Sequence[str]  # the training's further words and numbers for a missing value
 
 
 class _Stated(msgspec.Struct):
@@ -62,7 +65,15 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
             rules, encoding = certificate.rules(), certificate.inputs.encoding
     examples = _examples(ports, caller, document, rules)
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
-    return Trial(encoding or examples.encoding, examples.x, classes, rules.get("refuses_nan", False), BY_MARK)
+    refuses_nan = rules.get("refuses_nan", False)
+    return Trial(encoding or examples.encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules))
+
+
+def _missing(rules: dict[str, Any]) -> Sequence[str]:
+    parameters = (rules.get("reading") or {}).get("parameters", {})
+    with suppress(Unreadable):
+        return Options.of(parameters).missing or ()
+    return ()
 
 
 def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:

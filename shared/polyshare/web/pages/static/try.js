@@ -2,7 +2,7 @@
 import * as ort from "./onnxruntime.mjs";
 
 const root = document.getElementById("trial");
-const { encoding, rows, classes, refuses_nan: refusesNaN, numbers } = JSON.parse(root.dataset.trial);
+const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: missingCodes } = JSON.parse(root.dataset.trial);
 const status = Object.assign(document.createElement("p"), { role: "status" });
 const say = (textContent, className = "quiet") => Object.assign(status, { textContent, className });
 
@@ -61,6 +61,7 @@ const wordsOf = (text) => text.normalize("NFKC").replaceAll("İ", "i").toLowerCa
 const textField = (column, features) => {
   const input = make("textarea", { rows: 3, cols: 60 });
   const fill = (row) => { input.value = features.filter((one) => row[one.at]).map((one) => one.word).join(" "); };
+  const hint = rows.length ? "an example shows only its known words, sorted" : "";
   const values = () => {
     const found = Map.groupBy(wordsOf(input.value), (word) => word);
     const weights = features.map(({ word, idf }) => (found.has(word) ? (1 + Math.log(found.get(word).length)) * idf : 0));
@@ -68,7 +69,7 @@ const textField = (column, features) => {
     if (!length) notices.add(`${column} has no word that the model knows`);
     return weights.map((weight) => weight / (length || 1));
   };
-  return { input, fill, values };
+  return { input, fill, values, hint };
 };
 
 // The rules of polyshare.data.cells.times. `part` is the key of older models.
@@ -100,9 +101,13 @@ const numberField = (column, [{ at, unit, missing }]) => {
   if (missing !== undefined) input.placeholder = `median: ${Number(missing.toPrecision(6))}`;
   const fill = ({ [at]: cell }) => { input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? ""; };
   const values = () => {
-    if (input.value.trim()) return [number(column, input.value, unit)];
+    const typed = input.value.trim();
+    if (typed && !missingCodes.includes(typed)) {
+      const value = number(column, typed, unit);
+      if (!missingCodes.some((code) => code && Number(code) === value)) return [value];
+    }
     if (missing === undefined && refusesNaN) throw new Error(`${column} needs a value.`);
-    notices.add(`${column} is empty: the model got ${missing === undefined ? "a missing value" : "the training median"}`);
+    notices.add(`${column} is ${typed ? "missing" : "empty"}: the model got ${missing === undefined ? "a missing value" : "the training median"}`);
     return [missing ?? NaN];
   };
   return { input, fill, values };
@@ -112,9 +117,9 @@ const FIELDS = { equals: categoryField, word: textField, time: timeField, part: 
 const fieldFor = (feature) => FIELDS[Object.keys(FIELDS).find((key) => key in feature)] ?? numberField;
 
 const field = (column, features) => {
-  const found = fieldFor(features[0])(column, features), { unit } = features[0];
+  const found = fieldFor(features[0])(column, features), hint = found.hint ?? features[0].unit;
   found.input.ariaLabel = column;
-  return { ...found, features, element: make("label", {}, unit ? `${column} (${unit})` : column, found.input) };
+  return { ...found, features, element: make("label", {}, hint ? `${column} (${hint})` : column, found.input) };
 };
 
 // Each of these returns an element, and a function for the values.
