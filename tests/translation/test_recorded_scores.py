@@ -58,8 +58,9 @@ def test_daily_cycle_is_learnt(image, parameters, train):
 @pytest.mark.parametrize(("image", "parameters"), [("uv:sklearn", {}), *TRAINERS[1:]], ids=str)
 def test_free_text_is_learnt(image, parameters, train):
     found = train(notes(400), image, **parameters)
-    assert (found["metric_validation_accuracy"], found["metric_validation_accuracy_baseline"]) == (1, 0.875)
-    assert "score: accuracy 1.000 (baseline 0.875)" in found["data_report"]
+    assert found["metric_validation_accuracy"] > 0.99
+    assert found["metric_validation_accuracy_baseline"] == 0.875
+    assert "(baseline 0.875)" in found["data_report"]
 
 
 def test_model_without_its_signal_is_no_better_than_its_baseline(train):

@@ -72,6 +72,15 @@ def test_a_base_model_gets_more_trees(estimator, platform, client, tmp_path) -> 
     assert f"is of {estimator}: choose its estimator, not {other}" in completion["reason"]
 
 
+def test_score_of_a_continued_training_gets_a_warning(platform, client, tmp_path) -> None:
+    _, files = trained(platform, client, tmp_path / "1", "xgboost")
+    inputs = {"train": {"d.csv": rows(words=True)}, "base": files}
+    job = platform.add("train", inputs, environment=environment.resolve("uv:boosting"), wall=200)
+    (tmp_path / "2").mkdir()
+    perform(job, client, Place(tmp_path / "2", CACHE))
+    assert "if the base model has learnt" in platform.completions[job.id]["metadata"]["data_report"]
+
+
 def test_training_stops_when_it_no_longer_improves(platform, client, tmp_path) -> None:
     completion, files = trained(platform, client, tmp_path / "1", "xgboost")
     trees = json.loads(files["model.json"])["learner"]["gradient_booster"]["model"]["gbtree_model_param"]["num_trees"]

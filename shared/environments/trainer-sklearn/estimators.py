@@ -23,6 +23,7 @@ import sklearn
 import skops.io
 import validation
 from data import Refused
+from scipy.sparse import csr_matrix
 from sklearn.base import clone, is_classifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
@@ -40,7 +41,7 @@ class Estimator:
     regressor: str | None
     scaled: bool = False
     max_iter: int | None = None  # if scikit-learn's default is too few
-    sparse: bool = False  # whether it is trained on a sparse X if there are words
+    sparse: bool = False  # whether it is linear, and is trained on a sparse X if there are words
 
 
 _BY_TARGET = {
@@ -145,9 +146,17 @@ def _fit(estimator: Any, rows: Rows, words: list[int], *, scale: bool) -> Any:
     """The trained model. With `scale`, it standardises all features but the `words`."""
     if not scale or len(words) == rows.x.shape[1]:
         return estimator.fit(rows.x, rows.y)
-    scaler = StandardScaler(with_mean=isinstance(rows.x, np.ndarray)).fit(rows.x)  # centring would fill a sparse X
+    is_dense = isinstance(rows.x, np.ndarray)
+    scaler = StandardScaler(with_mean=is_dense).fit(rows.x)
     scaler.mean_[words], scaler.scale_[words] = 0, 1
-    return make_pipeline(scaler, estimator.fit(scaler.transform(rows.x), rows.y))
+    x = scaler.transform(rows.x)
+    if is_dense:
+        return make_pipeline(scaler, estimator.fit(x, rows.y))
+    # The scaler can't centre a sparse X. These models are linear, so their intercept takes over the means.
+    means = scaler.mean_ / scaler.scale_
+    estimator.fit(x - csr_matrix(np.ones((len(rows.y), 1))) @ csr_matrix(means), rows.y)
+    estimator.intercept_ = estimator.intercept_ - estimator.coef_ @ means
+    return make_pipeline(scaler, estimator)
 
 
 def signature(model: Any) -> dict[str, Any]:

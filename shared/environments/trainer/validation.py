@@ -99,6 +99,10 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
     del trained, held_out
     rows.report.add("validation", rows.split.describe(folds))
     _check_steadiness(parts, folds, rows)
+    if data.base() and rows.test is None:
+        rows.report.warn(
+            "if the base model has learnt some of these rows, the score is too high: pass new rows as test"
+        )
     lacks_little = rows.split.is_random and len(folds) == 1  # a random tenth is not worth a second long training
     if not (stops_early and lacks_little):
         print(f"training on all {len(rows.train.y)} rows")
@@ -113,9 +117,8 @@ def _folds(rows: Encoded) -> list[Fold]:
     if not rows.classifies:
         return folds
     complete = [with_every_class(fold, y) for fold in folds]
-    if not rows.split.is_random and any(
-        len(new.trained) > len(old.trained) for old, new in zip(folds, complete, strict=True)
-    ):
+    lent = sum(len(new.trained) - len(old.trained) for old, new in zip(folds, complete, strict=True))
+    if lent and not rows.split.is_random:
         rows.report.warn(
             "a class occurs only in the held-out time or group, so the score says little about it. If the rows are "
             "only sorted by their class, use --param split=random"
@@ -146,8 +149,8 @@ def _report_score(split: str, answers: Answers, report: Report) -> None:
     report.add(
         "score", f"{', '.join(shown)} on {counted(len(answers.true), f'{split} row')}; the baseline is {baseline}"
     )
-    if answers.classifies and len(np.unique(answers.true)) == 1:
-        report.warn(f"all {split} rows have the same class, so their score says nothing about the others")
+    if len(np.unique(answers.true)) == 1:
+        report.warn(f"all {split} rows have the same target, so their score says little")
     elif not answers.beats_baseline():
         report.warn(f"on the {split} rows, the model is no better than always answering {baseline}")
     elif found.get("r2", 1) <= 0:
@@ -166,10 +169,10 @@ def _check_steadiness(parts: list[Answers], folds: list[Fold], rows: Encoded) ->
     found = [part.metrics()[name] for part in parts if len(part.true) >= _MIN_PART]
     by_chance = _STANDARD_ERRORS * everything.noise() * math.sqrt(len(parts))
     if found and np.ptp(found) > max(_UNSTEADY[name], by_chance):
-        what = "period" if time else "groups"
+        what = "periods" if time else "folds"
         rows.report.warn(
-            f"the score depends on the {what}: parts of the validation rows get {min(found):.2f} to {max(found):.2f}. "
-            "New rows can differ as much"
+            f"the score is unsteady: the {what} of the validation get {_TITLES[name]} {min(found):.2f} to "
+            f"{max(found):.2f}. New rows can differ as much"
         )
 
 

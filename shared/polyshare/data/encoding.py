@@ -28,7 +28,7 @@ import numpy as np
 
 from polyshare.data.cells import dates, numbers, prose, times, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, counted
+from polyshare.data.report import Report, Unreadable, as_typed, counted
 from polyshare.data.table import Table, check_size
 
 Feature = dict[str, Any]
@@ -138,8 +138,8 @@ def numbers_of(
         what = "number with the unit of the others" if found.unit else "number"
         raise Unreadable(
             f"{table.where(others[0], name)} is not a {what} ({counted(len(others), 'such cell')}). Correct it, or "
-            f"read such cells as missing with --param numbers={name}. For a training, there are also "
-            f"categories={name} and drop={name}"
+            f"read such cells as missing with --param numbers={as_typed(name)}. For a training, there are also "
+            f"categories={as_typed(name)} and drop={as_typed(name)}"
         )
     return values
 
@@ -155,7 +155,7 @@ def days_of(table: Table, name: str, trained: str | None, options: Options) -> n
         raise Unreadable(
             f"{table.where(wrong[0], name)} is not a date like the others ({counted(len(wrong), 'such cell')}). Write "
             "it as 2024-01-31, or name words for a missing value with --param missing=WORD. For a training, there "
-            f"are also categories={name} and drop={name}"
+            f"are also categories={as_typed(name)} and drop={as_typed(name)}"
         )
     differs = np.any([(found.days[other] != days) & ~found.missing for other in fitting], axis=0)
     if order is None and differs.any():

@@ -6,6 +6,7 @@ codes such as -999, and no other cell.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -49,6 +50,11 @@ def listed(items: Iterable[object], most: int = 8) -> str:
     if len(texts) > most:
         return f"{shown} and {len(texts) - most:,} more"
     return shown
+
+
+def as_typed(value: object) -> str:
+    """The value of a parameter, quoted for a shell if it has spaces or the like."""
+    return shlex.quote(str(value))
 
 
 def counted(count: int, noun: str) -> str:

@@ -96,12 +96,11 @@ def _of_classes(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:
 
 def _of_quantities(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:
     errors = np.asarray(predicted, np.float64) - true
-    spread = math.fsum((true - np.mean(true, dtype=np.float64)) ** 2) or 1.0
-    return {
-        "r2": 1 - math.fsum(errors**2) / spread,
-        "mae": np.mean(np.abs(errors)),
-        "rmse": np.sqrt(np.mean(errors**2)),
-    }
+    squares = math.fsum(errors**2)
+    r2 = float(squares == 0)  # if all rows have the same value, as in scikit-learn
+    if np.ptp(true):
+        r2 = 1 - squares / math.fsum((true - np.mean(true, dtype=np.float64)) ** 2)
+    return {"r2": r2, "mae": np.mean(np.abs(errors)), "rmse": math.sqrt(squares / len(true))}
 
 
 def _is_smaller(errors: np.ndarray, trivial: np.ndarray) -> bool:

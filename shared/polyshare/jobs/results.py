@@ -19,6 +19,7 @@ from polyshare.sandbox.run import Finished
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
+_MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each feature
 _SHADOWED = "shadowed.txt"  # in a job's folder, outside the sandbox
 
 
@@ -34,7 +35,7 @@ def metadata(layout: Layout) -> dict[str, Any]:
             lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = ["notice: the log has more lines"]
         fields[DATA_REPORT] = "\n".join(lines)
     with suppress(Invalid):  # a translation reports an invalid signature
-        signature = _object(layout.model, "signature.json")
+        signature = _object(layout.model, "signature.json", _MAX_SIGNATURE)
         for name in ("framework", "framework_version"):
             if isinstance(signature.get(name), str):
                 fields[name] = printable(signature[name][:100])
@@ -110,14 +111,14 @@ def _some(names: list[str]) -> str:
     return few([printable(name)[:50] for name in names], 15)
 
 
-def _object(folder: Path, name: str) -> dict[str, Any]:
+def _object(folder: Path, name: str, most: int = _MAX_BYTES) -> dict[str, Any]:
     """The JSON object in a file; an empty one if there is no file. Raises Invalid."""
-    data = outputs.read_small(folder, name, _MAX_BYTES + 1)
+    data = outputs.read_small(folder, name, most + 1)
     if data is None:
         return {}
     try:
-        if len(data) > _MAX_BYTES:
-            raise ValueError(f"it is over {_MAX_BYTES} bytes")
+        if len(data) > most:
+            raise ValueError(f"it is over {most} bytes")
         value = json.loads(data)
         if not isinstance(value, dict):
             raise ValueError("it is not a JSON object")

@@ -35,3 +35,7 @@ def test_luck_does_not_beat_the_baseline(seed):
     assert not answers(SPAM, chance.choice(["ham", "spam"], 1000)).beats_baseline()
     assert not answers(true, 0.1 * noise).beats_baseline()
     assert answers(true, true + 0.5 * noise).beats_baseline()
+
+
+def test_small_errors_on_a_constant_target_give_no_high_r2():
+    assert answers(np.zeros(50), np.full(50, 0.005)).metrics()["r2"] == 0

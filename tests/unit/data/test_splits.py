@@ -51,6 +51,23 @@ def test_rows_of_a_named_group_stay_together(name, tmp_path):
     assert "features: 4 from numbers (a, b, c, d)" in report
 
 
+def test_patients_are_held_out_and_not_only_their_sessions(tmp_path):
+    frame = patients()
+    frame.insert(0, "session_id", np.arange(300) // 2)
+    folds, report = folds_of(tmp_path, frame)
+    assert all(set(trained.patient).isdisjoint(held_out.patient) for trained, held_out in folds)
+    assert "warning" not in report
+    frame.insert(0, "device id", np.arange(300) % 40)
+    assert "warning: the score holds only for a known 'device id'" in folds_of(tmp_path, frame)[1]
+    assert "--param group='device id'" in folds_of(tmp_path, frame)[1]
+
+
+def test_time_of_a_log_wins_over_another_date_even_if_the_newest_row_is_first(tmp_path):
+    frame = drift()[::-1]
+    frame.insert(0, "installed", pd.to_datetime(np.arange(600) % 9, unit="D"))
+    assert "the latest 120 rows by 'at'" in folds_of(tmp_path, frame)[1]
+
+
 def test_time_and_groups_together_get_the_safest_split_until_a_parameter_decides(tmp_path):
     frame = patients()
     frame.insert(0, "day", np.tile(pd.date_range("2024-01-01", periods=10), 30))
@@ -61,6 +78,7 @@ def test_time_and_groups_together_get_the_safest_split_until_a_parameter_decides
     assert "--param time=day" in report
     [(trained, held_out)], report = folds_of(tmp_path, frame, time="day")
     assert set(trained.patient) == set(held_out.patient)
+    assert "notice: the score holds only for a known 'patient'" in report
     assert "warning" not in report
 
 
@@ -78,7 +96,7 @@ def test_groups_under_any_name_are_found_by_their_resemblance(tmp_path):
 def test_related_rows_without_a_column_are_held_out_in_blocks_with_a_warning(frame, tmp_path):
     folds, report = folds_of(tmp_path, frame)
     assert all(np.count_nonzero(np.diff(held_out.index) > 1) <= 1 for _, held_out in folds)
-    assert "warning: rows that follow each other resemble each other" in report
+    assert "warning: neighbouring rows resemble each other" in report
     [(_, held_out)], report = folds_of(tmp_path, frame, split="order")
     assert list(held_out.index) == list(frame.index[-len(frame) // 5 :])
     assert "warning" not in report
@@ -87,7 +105,7 @@ def test_related_rows_without_a_column_are_held_out_in_blocks_with_a_warning(fra
 def test_log_without_times_is_recognised_even_if_its_features_predict_the_target(tmp_path):
     frame = ordinary(1500)[[*"abc"]].rolling(10, min_periods=1).mean()
     frame["y"] = frame.a + frame.b + ordinary(1500).d / 10
-    assert "warning: rows that follow each other resemble each other" in folds_of(tmp_path, frame)[1]
+    assert "warning: neighbouring rows resemble each other" in folds_of(tmp_path, frame)[1]
 
 
 ORDINARY = {

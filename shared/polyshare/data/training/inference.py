@@ -17,7 +17,7 @@ from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files.grid import TOTAL
 from polyshare.data.options import Options
-from polyshare.data.report import Report, counted, listed
+from polyshare.data.report import Report, as_typed, counted, listed
 from polyshare.data.table import Table
 
 MAX_CATEGORIES = 40  # per column, the most frequent
@@ -65,6 +65,7 @@ def infer(
         elif has_dates(tables, name, options):
             found += _date(tables, name, common_order, options)
         elif has_times(tables, name, options):
+            report.notice(f"column {name!r} is read as times of day. Write durations as numbers")
             found += _time_of_day(tables, name)
         else:
             found += _categories(tables, name, options, report)
@@ -103,7 +104,9 @@ def is_numeric(
     if others <= _TEXTS_PER_NUMBER * len(values) and not any(one.unit for one in columns):
         table, first = with_texts[0]
         where = table.where(first.others[0], name)
-        report.warn(f"{where} is text, so the column's numbers are read as texts too (--param numbers={name})")
+        report.warn(
+            f"{where} is text, so the column's numbers are read as texts too (--param numbers={as_typed(name)})"
+        )
     return False
 
 
@@ -166,10 +169,12 @@ def _number(
         return []
     if not alone and name not in map(tables[0].find, options.numbers):
         if _is_index(tables[0], name, columns):
-            report.add("left out", f"column {name!r} is a row number or an identifier (--param numbers={name})")
+            report.add(
+                "left out", f"column {name!r} is a row number or an identifier (--param numbers={as_typed(name)})"
+            )
             return []
         if len(values) >= _MIN_ROWS and values[-1] - values[0] == len(values) - 1 and np.all(np.diff(values) == 1):
-            report.warn(f"column {name!r} counts the rows, and is used as a feature (--param drop={name})")
+            report.warn(f"column {name!r} counts the rows, and is used as a feature (--param drop={as_typed(name)})")
     feature: Feature = {"column": name}
     if unit := next((one.unit for one in columns if one.unit), ""):
         feature["unit"] = unit
@@ -234,9 +239,8 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         return []
     stated = name in map(tables[0].find, options.categories)
     if not stated and len(counts) > max(MAX_CATEGORIES, counts.total() / _MIN_REPEATS):
-        report.add(
-            "left out", f"column {name!r} has texts that hardly repeat (--param categories={name} or texts={name})"
-        )
+        advice = f"--param categories={as_typed(name)} or texts={as_typed(name)}"
+        report.add("left out", f"column {name!r} has texts that hardly repeat ({advice})")
         return []
     frequencies = dict(counts) if stated else _merge_spellings(name, counts, report)
     if any(map(TOTAL.fullmatch, counts)):
@@ -245,7 +249,7 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         # A text that occurs once teaches nothing, and the model's readers would see it.
         frequencies = {text: count for text, count in frequencies.items() if count > 1}
         if not frequencies:
-            report.add("left out", f"column {name!r} has texts that never repeat (--param categories={name})")
+            report.add("left out", f"column {name!r} has texts that never repeat (--param categories={as_typed(name)})")
     most_frequent = sorted(frequencies, key=lambda text: (-frequencies[text], text))[:MAX_CATEGORIES]
     return [{"column": name, "equals": text} for text in sorted(most_frequent)]
 
@@ -255,7 +259,7 @@ def _merge_spellings(name: str, counts: Counter[str], report: Report) -> dict[st
     groups = words.spellings(counts)
     if len(groups) < len(counts):
         merged = counted(len(counts) - len(groups), "text")
-        report.notice(f"column {name!r}: {merged} merged with another spelling (--param categories={name})")
+        report.notice(f"column {name!r}: {merged} merged with another spelling (--param categories={as_typed(name)})")
     if len({words.fold(group[0]).rstrip(".,;") for group in groups}) < len(groups):
         report.warn(f"column {name!r} has categories that differ only in letter case or in a final punctuation mark")
     return {group[0]: sum(counts[text] for text in group) for group in groups}

@@ -17,6 +17,7 @@ from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Cells, Table, key, texts
 from polyshare.data.training import inference
 from polyshare.data.training.folds import Key
+from polyshare.data.training.neighbours import is_sorted
 
 _PEOPLE = "patient|pat|pt|subject|subj|participant|person|individual|proband|donor|child|user|customer|client|speaker"
 _THINGS = (
@@ -67,8 +68,12 @@ def groups_of(cells: Cells, options: Options) -> np.ndarray:
     return np.asarray(groups)
 
 
-def find_groups(tables: Sequence[Table], names: Sequence[str], options: Options) -> str | None:
-    """The first column that is named like the identifier of a person or a thing, and whose values repeat."""
+def find_groups(tables: Sequence[Table], names: Sequence[str], options: Options) -> list[Key]:
+    """The columns that are named like identifiers of people or things and repeat, with the fewest groups first.
+
+    So patients come before their sessions.
+    """
+    found = []
     for name in names:
         is_identifier = _IDENTIFIED.fullmatch(key(name))
         if not is_identifier and not _PERHAPS_IDENTIFIED.fullmatch(key(name)):
@@ -76,8 +81,14 @@ def find_groups(tables: Sequence[Table], names: Sequence[str], options: Options)
         groups = groups_of(column(tables, name), options)
         has_numbers = len(_first_numbers(tables[0], name, options)) > 0
         if _repeat(groups, _MIN_GROUPS) and (is_identifier or not has_numbers or _are_together(groups)):
-            return name
-    return None
+            found.append(Key(groups, name))
+    return sorted(found, key=lambda one: one.values.max())
+
+
+def is_part_of(inner: Key, outer: Key) -> bool:
+    """Whether each of the `inner` groups lies within one of the `outer` groups."""
+    pairs = np.unique(inner.values * (outer.values.max() + 1) + outer.values)
+    return len(pairs) == len(np.unique(inner.values))
 
 
 def possible_groups(tables: Sequence[Table], name: str, rows: np.ndarray, options: Options) -> np.ndarray | None:
@@ -112,7 +123,7 @@ def find_time(tables: Sequence[Table], names: Sequence[str], options: Options, o
     order don't count: they are more likely those of a car or a house.
     """
     heads = [table.head(_HEAD) for table in tables]
-    found: dict[tuple[bool, bool], Key] = {}  # the first column of each rank
+    found: dict[tuple[bool, bool, int], Key] = {}  # the first column of each rank
     for name in names:
         if _BIRTH.search(key(name)):
             continue
@@ -121,7 +132,8 @@ def find_time(tables: Sequence[Table], names: Sequence[str], options: Options, o
             with suppress(Unreadable):
                 values = times_of(tables, name, options, orders.get(name))
                 if _are_times(values, has_dates=has_dates):
-                    found.setdefault((_is_sorted(values), has_dates), Key(values, name))
+                    rank = is_sorted(values), has_dates, len(np.unique(values))
+                    found.setdefault(rank, Key(values, name))
     return found[max(found)] if found else None
 
 
@@ -150,7 +162,7 @@ def _are_times(values: np.ndarray, *, has_dates: bool) -> bool:
     known = values[~np.isnan(values)]
     if len(known) < (1 - _MAX_MISSING_TIMES) * len(values) or len(np.unique(known)) < _MIN_TIMES:
         return False
-    if has_dates or _is_sorted(known) or any(_is_within(known, *bounds) for bounds in _TIMESTAMPS):
+    if has_dates or is_sorted(known) or any(_is_within(known, *bounds) for bounds in _TIMESTAMPS):
         return True
     steps = np.sign(np.diff(known))
     most_in_one_direction = max(np.sum(steps > 0), np.sum(steps < 0))
@@ -159,7 +171,3 @@ def _are_times(values: np.ndarray, *, has_dates: bool) -> bool:
 
 def _is_within(values: np.ndarray, low: float, high: float) -> bool:
     return bool(low <= values.min() and values.max() <= high)
-
-
-def _is_sorted(values: np.ndarray) -> bool:
-    return not np.any(np.diff(values) < 0)

@@ -36,7 +36,7 @@ class Labels:
         """Whether the rows of each class follow each other, or the quantities only rise or only fall."""
         if self._classifies:
             return bool(np.count_nonzero(np.diff(self._values)) < len(np.unique(self._values)))
-        return _is_sorted(self._values)
+        return is_sorted(self._values)
 
     def errors(self, rows: np.ndarray, others: np.ndarray) -> np.ndarray:
         """The error if each of the `rows` gets the label of the corresponding one of the `others`."""
@@ -84,7 +84,7 @@ class Neighbours:
         x = self._x[:, np.ptp(self._x, axis=0) > 0]
         if len(x) < _MIN_LOG_ROWS or not x.size or self._labels.are_sorted():
             return False
-        if any(_is_sorted(feature) for feature in x.T):
+        if any(is_sorted(feature) for feature in x.T):
             return False
         correlations = 1 - np.mean(np.diff(x, axis=0) ** 2, axis=0) / (2 * x.var(axis=0))  # of a row with the next
         return bool(np.median(correlations) > _LOG_CORRELATION)
@@ -120,6 +120,7 @@ def ranks(values: np.ndarray) -> np.ndarray:
     return np.asarray(((np.cumsum(counts) - counts / 2) / len(values))[positions])
 
 
-def _is_sorted(values: np.ndarray) -> bool:
-    steps = np.diff(values)
+def is_sorted(values: np.ndarray) -> bool:
+    """Whether values only rise or only fall. Gaps don't count."""
+    steps = np.diff(values[~np.isnan(values)])
     return bool(np.all(steps >= 0) or np.all(steps <= 0))

@@ -8,7 +8,7 @@ from collections.abc import Collection
 import numpy as np
 
 from polyshare.data.encoding import Encoding, kind_of
-from polyshare.data.report import Report, counted, listed
+from polyshare.data.report import Report, as_typed, counted, listed
 from polyshare.data.training.neighbours import Labels
 
 _MIN_ROWS = 50  # fewer rows can fit by chance
@@ -45,7 +45,7 @@ def check_giveaways(
     if found:
         report.warn(
             f"the target follows almost exactly from {listed(map(repr, found))}. If that is not known when the model "
-            f"is used, the score is too high (--param drop={','.join(found[:8])})"
+            f"is used, the score is too high (--param drop={as_typed(','.join(found[:8]))})"
         )
 
 

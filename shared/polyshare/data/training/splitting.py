@@ -9,7 +9,7 @@ import numpy as np
 
 from polyshare.data.encoding import Encoding
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import Report, Unreadable, as_typed
 from polyshare.data.table import Table
 from polyshare.data.training import keys
 from polyshare.data.training.folds import Key, Split, latest
@@ -44,11 +44,13 @@ class Chooser:
         self._held_out = {split: found for split, found in tables.items() if split != "train"}
         self._is_stated = bool(options.time or options.group or options.split)
         self.group = self._tables[0].need(options.group) if options.group else None
-        if not self._is_stated:
-            self.group = keys.find_groups(self._tables, names, options)
+        self._named_groups = keys.find_groups(self._tables, names, options)
+        if self._named_groups and not self._is_stated:
+            self.group = self._named_groups[0].column
 
     def choose(self, encoding: Encoding, x: np.ndarray, y: np.ndarray, *, classifies: bool) -> Split:
         """`x` has the first features of `encoding`."""
+        self._check_other_groups()
         if self._options.split:
             return without_table(self._options, len(y))
         orders = {one["column"]: one["order"] for one in encoding if "order" in one}
@@ -75,26 +77,35 @@ class Chooser:
         if time and self.group:
             return self._both(time)
         if self.group:
-            return Split("that column tells who or what was recorded (--param split=random)", groups=self._groups())
+            return Split("that column tells who or what was recorded", groups=self._groups())
         resembling = self._resembling_groups(neighbours)
         if time:
             if resembling:
                 self._check_known_groups(time, resembling)
-            return Split("that column tells the time (--param split=random)", time=time)
+            return Split("that column tells the time", time=time)
         if resembling:
             name = resembling.column
             self._report.warn(
                 f"rows with the same {name!r} resemble each other, so a random split would score too high. Confirm "
-                f"with --param group={name}, or use split=random if the model will meet only the same ones"
+                f"with --param group={as_typed(name)}, or use split=random if the model will meet only the same ones"
             )
             return Split("its rows resemble each other", groups=resembling)
         if neighbours.follow_each_other():
             self._report.warn(
-                "rows that follow each other resemble each other, so a random split would score too high, and this one "
-                "still may. Use --param time=COLUMN or split=order for rows in time, group=COLUMN, or split=random"
+                "neighbouring rows resemble each other, as in a log, so even this score may be too high. Use --param "
+                "time=COLUMN or group=COLUMN if a column tells that, or split=order to hold out the last rows"
             )
-            return Split("neighbouring rows resemble each other", groups=_blocks(sum(map(len, self._tables))))
+            return Split("they resemble each other", groups=_blocks(sum(map(len, self._tables))))
         return Split("no column tells a time or a group (--param time=COLUMN, group=COLUMN)")
+
+    def _check_other_groups(self) -> None:
+        """Name the groups that the split doesn't keep together. If a parameter decided that, it is only a notice."""
+        chosen = self._groups()
+        tell = self._report.notice if self._is_stated else self._report.warn
+        for other in self._named_groups:
+            if chosen is None or not keys.is_part_of(other, chosen):
+                advice = f"for new ones, use --param group={as_typed(other.column)}"
+                tell(f"the score holds only for a known {other.column!r}; {advice}")
 
     def _check_groups_of(self, split: str, tables: Sequence[Table]) -> None:
         """Warn if the user's own validation or test rows share their groups with the training rows."""
@@ -123,7 +134,8 @@ class Chooser:
         if np.isin(groups.values[late], groups.values[~late]).mean() > 1 / 2:
             self._report.warn(
                 f"rows with the same {groups.column!r} resemble each other, so the score may be too high for a new "
-                f"one. Use --param group={groups.column}, or time={time.column} if the model will meet the same ones"
+                f"one. Use --param group={as_typed(groups.column)}, or time={as_typed(time.column)} if the model will "
+                "meet only the same ones"
             )
 
     def _groups(self) -> Key | None:
@@ -149,8 +161,8 @@ class Chooser:
     def _both(self, time: Key) -> Split:
         self._report.warn(
             f"the rows have a time and groups, so the score is the safest: for later rows of a new {self.group!r}. "
-            f"Use --param time={time.column} if the model will meet only the same ones, or group={self.group} if the "
-            "time doesn't matter"
+            f"Use --param time={as_typed(time.column)} if the model will meet only the same ones, or "
+            f"group={as_typed(self.group)} if the time doesn't matter"
         )
         return Split("these columns tell the time and the group", time, self._groups())
 

@@ -16,7 +16,7 @@ from polyshare.data.files import formats
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import Report, Unreadable, as_typed, listed
 from polyshare.data.table import Table, key
 from polyshare.data.training import inference, vocabulary
 from polyshare.data.training.splitting import Chooser
@@ -123,7 +123,9 @@ class Tables:
         is_wanted = group in map(self.tables["train"][0].find, (*self.options.numbers, *self.options.categories))
         if group not in names or is_wanted or len(names) == 1:
             return names
-        self.report.add("left out", f"column {group!r} names the groups of the validation (--param categories={group})")
+        self.report.add(
+            "left out", f"column {group!r} identifies groups of rows (--param categories={as_typed(group)})"
+        )
         return [name for name in names if name != group]
 
     def _read_training(self, sources: Sequence[Source]) -> list[Table]:
@@ -207,7 +209,7 @@ class Tables:
             if len(named) == 2:
                 return named[0], "the only column beside the free text"
         if likely and named[-1] not in likely:
-            self.report.warn(f"the target is the last column, not {likely[0]!r} (--param target={likely[0]})")
+            self.report.warn(f"the target is the last column, not {likely[0]!r} (--param target={as_typed(likely[0])})")
         return named[-1], "the last column"
 
     def _with_training_names(self, table: Table) -> Table:
@@ -237,7 +239,9 @@ class Tables:
     def _need_columns(self, tables: list[Table], used: Encoding) -> None:
         for table in tables:
             for name in encoding.columns_of(used):
-                table.need(name, f". Use --param target={name} if that is the target, else drop={name}")
+                table.need(
+                    name, f". Use --param target={as_typed(name)} if that is the target, else drop={as_typed(name)}"
+                )
 
     def _check_values(self, table: Table, x: np.ndarray, used: Encoding, *, finite: bool) -> None:
         """Warn of infinities, or refuse them if X must be `finite`. Warn of a last row that is an unlabelled total."""

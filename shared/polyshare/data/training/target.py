@@ -11,7 +11,7 @@ import numpy as np
 from polyshare.data import encoding
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.report import Report, Unreadable, as_typed, counted, listed
 from polyshare.data.table import Table
 from polyshare.data.training import inference
 
@@ -46,7 +46,7 @@ class Target:
         if len(counts) > max(_FEW_TEXTS, counts.total() / 2):
             raise Unreadable(
                 f"the target {name!r} of {tables[0].file} has {len(counts):,} different texts in {counts.total():,} "
-                f"rows: {_ADVICE}, or confirm that these are classes with --param categories={name}"
+                f"rows: {_ADVICE}, or confirm that these are classes with --param categories={as_typed(name)}"
             )
         return cls(name, _classes(name, counts, report))
 
@@ -100,7 +100,9 @@ def _classes(name: str, counts: Counter[str], report: Report) -> list[str]:
     """The classes among the texts of a column. Spellings of the same text become one class."""
     groups = words.spellings(counts)
     if merged := [" = ".join(map(repr, group)) for group in groups if len(group) > 1]:
-        report.warn(f"spellings of {name!r} are read as one class: {listed(merged)} (--param categories={name})")
+        report.warn(
+            f"spellings of {name!r} are read as one class: {listed(merged)} (--param categories={as_typed(name)})"
+        )
     similar: dict[str, list[str]] = {}
     for group in groups:
         similar.setdefault(words.fold(group[0]).rstrip(".,;"), []).append(repr(group[0]))
