@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 from polyshare.events import ROUTES
+from polyshare.translation import certificate
 from tests.support import verdicts
 from tests.support.paths import ROOT
 from tools import openapi, proof_schema, references, translation_matrix
@@ -15,14 +16,15 @@ def main() -> None:
     _write_json(ROOT / "docs/openapi.json", openapi.document())
     _write_json(ROOT / "docs/proof.schema.json", proof_schema.schema())
     _write_json(ROOT / "infra/terraform/modules/eventing/routes.json", ROUTES)
+    _write_json(ROOT / "shared/polyshare/translation/certificate.schema.json", certificate.schema(), sort=True)
     _write_json(verdicts.FILE, verdicts.verdicts(), indent=1)
     for name, page in references.pages().items():
         (references.FOLDER / name).write_text(page, "utf-8")
     translation_matrix.update()
 
 
-def _write_json(path: Path, content: object, indent: int = 2) -> None:
-    path.write_text(json.dumps(content, indent=indent, ensure_ascii=False) + "\n", "utf-8")
+def _write_json(path: Path, content: object, indent: int = 2, *, sort: bool = False) -> None:
+    path.write_text(json.dumps(content, indent=indent, sort_keys=sort, ensure_ascii=False) + "\n", "utf-8")
 
 
 if __name__ == "__main__":

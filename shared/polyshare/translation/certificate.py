@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any, Literal
 
 import msgspec
@@ -282,7 +281,3 @@ class _Versioned(msgspec.Struct):
 def schema() -> dict[str, Any]:
     """The JSON Schema of certificates; certificate.schema.json has a copy, which a test keeps up to date."""
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **msgspec.json.schema(Certificate)}
-
-
-if __name__ == "__main__":
-    print(json.dumps(schema(), indent=2, sort_keys=True))

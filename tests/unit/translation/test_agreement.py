@@ -151,9 +151,7 @@ def test_invalid_options_are_refused_by_name(options) -> None:
 
 def test_published_certificate_schema_is_up_to_date() -> None:
     path = Path(certificate.__file__).with_name("certificate.schema.json")
-    assert json.loads(path.read_text("utf-8")) == certificate.schema(), (
-        "run python -m polyshare.translation.certificate > shared/polyshare/translation/certificate.schema.json"
-    )
+    assert json.loads(path.read_text("utf-8")) == certificate.schema(), "run make generate"
 
 
 def test_certificate_has_no_inputs_that_its_readers_refuse() -> None:
