@@ -111,17 +111,21 @@ def _files(folder: Path, reader: Reader) -> list[sources.Source]:
     return files
 
 
-def _read(source: sources.Source, reader: Reader, *, with_cells: bool) -> _Piece:
-    if source.suffix in layout.ARRAYS and source.path.stat().st_size > MAX_BYTES:
+def _values(source: sources.Source, reader: Reader, *, with_cells: bool) -> Values:
+    size = source.path.stat().st_size
+    if source.suffix in layout.ARRAYS and size > MAX_BYTES:
         raise Unreadable(f"{source.name} has over {MAX_BYTES >> 20} MiB")
     width = sum(math.prod(_inner(one, 1)) for one in reader.inputs)
     can_be_sample = source.folders and source.suffix == ".csv" and len(reader.inputs) == 1 and not reader.encoding
     if can_be_sample and (sample := formats.sample(source)) is not None and sample.size == width:
-        values = Values({reader.inputs[0]["name"]: sample.reshape(1, -1)})
-    elif with_cells and source.suffix in (".csv", ".tsv") and source.path.stat().st_size <= MAX_WHOLE:
-        values = reader.read(source)
-    else:
-        values = reader.read(source, min(MAX_ROWS, MAX_VALUES // max(1, width)))
+        return Values({reader.inputs[0]["name"]: sample.reshape(1, -1)})
+    if with_cells and source.suffix in (".csv", ".tsv") and size <= MAX_WHOLE:
+        return reader.read(source)
+    return reader.read(source, min(MAX_ROWS, MAX_VALUES // max(1, width)))
+
+
+def _read(source: sources.Source, reader: Reader, *, with_cells: bool) -> _Piece:
+    values = _values(source, reader, with_cells=with_cells)
     arrays = values.arrays
     with sources.naming(source.name):
         if lacking := [one["name"] for one in reader.inputs if one["name"] not in arrays]:

@@ -89,10 +89,6 @@ def is_misread(saved: Mapping[str, str], other: Mapping[str, str]) -> bool:
 
 def requirements(saved: Mapping[str, str]) -> list[str]:
     """The saved versions, and the bounds of other packages that these need but don't declare."""
-
-    def before(name: str, *version: int) -> bool:
-        return () < _numbers(saved.get(name, "")) < version
-
     lines = []
     for name, version in saved.items():
         pin = f"=={version}" if version.count(".") > 1 else f"=={version.partition(' ')[0]}.*"
@@ -103,6 +99,14 @@ def requirements(saved: Mapping[str, str]) -> list[str]:
             lines.append(name + pin)
         elif name in _OPTIONAL:
             lines.append(name)
+    return lines + _undeclared_bounds(saved)
+
+
+def _undeclared_bounds(saved: Mapping[str, str]) -> list[str]:
+    def before(name: str, *version: int) -> bool:
+        return () < _numbers(saved.get(name, "")) < version
+
+    lines = []
     if "scikit-learn" not in saved and (before("xgboost", 3, 1, 3) or before("lightgbm", 4)):
         lines.append("scikit-learn<1.6" if before("xgboost", 3) or before("lightgbm", 4) else "scikit-learn<1.8")
     if "numpy 2" not in saved and (before("scikit-learn", 1, 4, 2) or before("xgboost", 2, 1) or before("lightgbm", 4)):

@@ -183,8 +183,13 @@ def verify_document(
         block.by,
         steps.revoked_sources,
         found.partial,
-        tuple(sorted({*found.pickles, *recognition.by_name(file.path for file in files_of(found.document))})),
+        _pickles(found, found.document),
     )
+
+
+def _pickles(found: LocalFiles, document: AssetDocument) -> tuple[str, ...]:
+    by_name = recognition.by_name(file.path for file in files_of(document))
+    return tuple(sorted({*found.pickles, *by_name}))
 
 
 def _newest(

@@ -222,12 +222,7 @@ def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFi
         return LocalFiles(None, [Check("files", Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])
     found, hidden = scan(path, links=True)
     alone = path.is_file()
-    if alone:
-        known = _sha256(path, progress)
-    else:
-        files = [file for _, file in found]
-        hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
-        known = content_root(Entry(name, one.digest) for (name, _), one in zip(found, hashed, strict=True)).hex()
+    known = _sha256(path, progress) if alone else _root_of(found, progress)
     skipped = f"; {len(hidden)} hidden files or folders skipped" if hidden else ""
     detail = f"{_count(len(found))}, found in the registry by content{skipped}"
     checks = [Check("files", Outcome.PROVEN, detail)]
@@ -246,6 +241,13 @@ def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFi
     pickles = recognition.on_disk({name: str(file) for name, file in found})
     first, *others = (replace(one, pickles=pickles) for one in matches)
     return replace(first, others=others)
+
+
+def _root_of(found: Sequence[tuple[str, Path]], progress: Progress) -> str:
+    """The content root of files with these names."""
+    files = [file for _, file in found]
+    hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
+    return content_root(Entry(name, one.digest) for (name, _), one in zip(found, hashed, strict=True)).hex()
 
 
 def _match(client: Registry, asset: str, known: str, alone: bool, checks: Sequence[Check]) -> LocalFiles | None:

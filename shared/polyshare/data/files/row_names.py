@@ -17,10 +17,7 @@ def are_present(names: Sequence[str], rows: Sequence[list[str]], *, quoted: bool
     `quoted` says whether all lines start with a quotation mark, as R writes them by default. Without that sign, a row
     can also end with a separator, or the header can lack its last name.
     """
-    end = len(names)
-    while end > 1 and not names[end - 1] and not any(row[end] for row in rows):  # separators after all lines
-        end -= 1
-    first, second, last = ([row[column] for row in rows] for column in (0, 1, end))
+    first, second, last = ([row[column] for row in rows] for column in (0, 1, _last_column(names, rows)))
     if not _are_unique(first) or not any(last):
         return False
     if quoted:
@@ -33,6 +30,14 @@ def are_present(names: Sequence[str], rows: Sequence[list[str]], *, quoted: bool
     if count_from_one:
         return True
     return sum(map(bool, last)) > len(last) / 2 and not _could_be_split_numbers(rows)
+
+
+def _last_column(names: Sequence[str], rows: Sequence[list[str]]) -> int:
+    """The position of the last cell of the rows, not counting separators after all lines."""
+    end = len(names)
+    while end > 1 and not names[end - 1] and not any(row[end] for row in rows):
+        end -= 1
+    return end
 
 
 def _could_be_split_numbers(rows: Sequence[list[str]]) -> bool:

@@ -90,6 +90,12 @@ def is_numeric(
         return True
     if name in tables[0].nominal:
         return False
+    return _looks_numeric(tables, name, columns, options, report)
+
+
+def _looks_numeric(
+    tables: Sequence[Table], name: str, columns: Sequence[Numbers], options: Options, report: Report
+) -> bool:
     values = joined([one.values for one in columns])
     with_texts = [(table, one) for table, one in zip(tables, columns, strict=True) if len(one.others)]
     if not with_texts:  # "none" and "unknown" alone are categories

@@ -199,6 +199,10 @@ class Tables:
         for source in everything:
             if tests and (name := _submission_target(source, usable, tests[0])) is not None:
                 return name, f"as in {source.name}"
+        return self._likely_target(table, usable)
+
+    def _likely_target(self, table: Table, usable: list[str]) -> tuple[str, str]:
+        """The last column, unless it has free text."""
         named = [name for name in usable if name not in table.unnamed] or usable
         if not named:
             raise Unreadable(f"the parameter drop leaves no column of {table.file}")

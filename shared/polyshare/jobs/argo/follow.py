@@ -256,6 +256,11 @@ def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits:
         return None
     if _is_out_of_time(pod) and _state(pod, RUN).get("running"):
         return None  # the kubelet can report the phase before the grace is over
+    return _outcome_of_pod(api, pod, limits)
+
+
+def _outcome_of_pod(api: KubernetesApi, pod: Object, limits: Limits) -> Outcome:
+    """The outcome of a pod that has ended."""
     name = pod["metadata"]["name"]
     first = _first_container(api, pod)
     machine = first if isinstance(first, dict) else {}
@@ -264,7 +269,7 @@ def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits:
     seconds = _time(ended["finishedAt"]) - _time(ended["startedAt"]) if ended.get("startedAt") else 0.0
     verdict: tuple[Status, str]
     was_signalled = _is_out_of_time(pod) or _is_disrupted(pod)  # after SIGTERM, exit code 0 means no finished model
-    if phase == "Succeeded" and not was_signalled:
+    if pod["status"]["phase"] == "Succeeded" and not was_signalled:
         verdict = "done", ""
     elif isinstance(first, str):
         verdict = "failed", f"it could not be started: {first}"
