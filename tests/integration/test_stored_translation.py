@@ -1,4 +1,4 @@
-"""A translation that 2ee372d made of a model of `parcels()`, and that release's answers to `parcels(5, 1)`."""
+"""A translation that 2ee372d made of a model of TRAINING_ROWS, and that release's answers to ROWS."""
 
 import io
 
@@ -16,7 +16,8 @@ from tests.support.paths import CACHE, VECTORS
 
 pytestmark = pytest.mark.slow
 
-STORED, CPU, ROWS = VECTORS / "translation-format-2", Target(PROVIDERS["cpu"]), parcels(5, 1)
+STORED, CPU = VECTORS / "translation-format-2", Target(PROVIDERS["cpu"])
+TRAINING_ROWS, ROWS = parcels(whole_year=False), parcels(5, 1, whole_year=False)
 
 
 def answers(folder, data):
@@ -38,7 +39,7 @@ def test_gap_that_it_has_no_median_for_is_an_error(tmp_path):
 
 
 def test_inputs_of_its_certificate_are_generated_again(tmp_path):
-    found = conform(STORED, CPU, data=write(tmp_path, {"parcels.csv": text(parcels())}), cache=CACHE)
+    found = conform(STORED, CPU, data=write(tmp_path, {"parcels.csv": text(TRAINING_ROWS)}), cache=CACHE)
     assert (found.outcome, found.as_certified) == ("MATCH", True)
 
 

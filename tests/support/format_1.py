@@ -56,7 +56,7 @@ class Embedded:
         with self.old.without("runner"):
             yield
             supervisor.terminate()
-        self.old.wait_until_dead(60)
+        self.old.wait_until_dead()
 
     def start_new(self) -> None:
         self.new.up()

@@ -139,15 +139,16 @@ class Machine:
         finally:
             supervisor.resume()
 
-    def wait_until_dead(self, seconds: float = 30) -> None:
-        wait_until(lambda: holder(self.layout) is None, seconds, "the data folder's lock is still held")
+    def wait_until_dead(self) -> None:
+        """A stack that stops also removes erased data from the disk, which can take a minute on a busy machine."""
+        wait_until(lambda: holder(self.layout) is None, 180, "the data folder's lock is still held")
 
     def clean(self) -> None:
         """Stop all running processes."""
         pid = holder(self.layout)
         if pid is not None:
             os.kill(pid, signal.SIGTERM)
-            self.wait_until_dead(120)
+            self.wait_until_dead()
         ports = read_json(self.layout.ports)
         if ports:
             remove_sockets(ports)

@@ -19,7 +19,7 @@ HEADER = ["town", "shipped", "weight", "price", "late"]
 TOWNS = ("Ashby", "Brook End", "Köln")
 
 
-def parcels(count=150, seed=0):
+def parcels(count=150, seed=0, *, whole_year=True):
     chance = random.Random(seed)
     rows = []
     for _ in range(count):
@@ -27,7 +27,7 @@ def parcels(count=150, seed=0):
         day = datetime.date(2024, 1, 1) + datetime.timedelta(chance.randrange(360))
         weight = round(chance.uniform(1, 17) + 22 * late, 2)
         rows.append([chance.choice(TOWNS), day, weight, chance.randrange(500, 4000), "yes" if late else "no"])
-    if count > 2:  # a whole year, so that the month is a feature
+    if whole_year and count > 2:  # so that the month is a feature
         rows[1][1], rows[2][1] = datetime.date(2024, 1, 1), datetime.date(2024, 12, 25)
     return rows
 
