@@ -243,7 +243,7 @@ def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFi
     return replace(first, others=others)
 
 
-def _root_of(found: Sequence[tuple[str, Path]], progress: Progress) -> str:
+def _root_of(found: Sequence[tuple[str, str]], progress: Progress) -> str:
     """The content root of files with these names."""
     files = [file for _, file in found]
     hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
