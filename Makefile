@@ -180,14 +180,14 @@ lock-environment: .make/dev  ## lock the packages of the job environment NAME, a
 	@test -x node_modules/.bin/forge || { echo "npm has no forge for this machine ($$(uname -sm)): the tests run on Linux, x86-64 or arm64"; exit 1; }
 	@touch $@
 
-# conda-forge does not have the provider gavinbunney/kubectl, so it is built from its maker's sources.
+# conda-forge does not have the provider gavinbunney/kubectl, so it is built from its maker's sources; without optimisations, to build faster.
 KUBECTL := $(shell awk '/terraform-provider-kubectl/ { print substr($$2, 2) }' tests/terraform/go.mod)
 
 .make/terraform/ready: requirements/programs-linux-64.lock tests/terraform/go.mod tests/terraform/go.sum | .make/dev
 	@echo "installing Terraform, its linters and providers"
 	@$(BIN)/python requirements/programs.py $(@D) $(TERRAFORM_PROGRAMS)
 	@cd tests/terraform && unset GOROOT && go="$(TERRAFORM)/bin/go" && providers=$$(echo "$(TERRAFORM)"/plugins/*) && \
-	  CGO_ENABLED=0 "$$go" build -trimpath -ldflags='-s -w' \
+	  CGO_ENABLED=0 "$$go" build -trimpath -gcflags='all=-N -l -dwarf=false' -ldflags='-s -w' \
 	  -o "$$providers/gavinbunney/kubectl/$(KUBECTL)/linux_$$("$$go" env GOARCH)/" github.com/gavinbunney/terraform-provider-kubectl
 	@touch $@
 

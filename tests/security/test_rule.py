@@ -259,13 +259,15 @@ def arrange(world, kind, history):
     return values, Facts("alice", "acme", **{"visibility": visibility, **after})
 
 
-def knock(http, route, door, caller, values):
+def knock(http, route, door, token, values):
     name, method, template = route.split()
     path = template.replace(":path", "").format(**values | filled(door.path, values))
     body, headers = filled(door.body, values), {}
     if isinstance(body, str):
         body, headers = body.encode(), {"content-type": "application/x-www-form-urlencoded"}
-    return http.call(name, method, path, body, caller=caller, query=filled(door.query, values), headers=headers)
+    return http.call(
+        name, method, path, body, caller=None, token=token, query=filled(door.query, values), headers=headers
+    )
 
 
 def cases():
@@ -279,11 +281,12 @@ def cases():
 def test_every_door_follows_the_rule(kind, history, tmp_path):
     http, table, wrong = HttpWorld(tmp_path), routes(), []
     values, facts = arrange(http.world, kind, history)
+    callers = [(caller, http.token(caller)) for caller in (ALICE, BOB, READER, ADMIN, CAROL, DAVE)]
     with closing(sqlite3.connect(tmp_path / "catalogue.db")) as live, closing(sqlite3.connect(":memory:")) as saved:
         live.backup(saved)
         for route, door in DOORS.items():
-            for caller in (ALICE, BOB, READER, ADMIN, CAROL, DAVE, ANONYMOUS):
-                reply = knock(http, route, door, caller, values)
+            for caller, token in (*callers, (ANONYMOUS, "")):
+                reply = knock(http, route, door, token, values)
                 if reply.status < 400 and " POST " in route:
                     saved.backup(live)
                 text = reply.body.decode(errors="replace")
