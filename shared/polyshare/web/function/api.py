@@ -23,7 +23,6 @@ from polyshare.web.access.rate_limits import NoToken, limit_failed_sign_ins, lim
 from polyshare.web.files.form import is_form
 from polyshare.web.files.streams import streamed
 from polyshare.web.function.core import Function, ports_of, send_events
-from polyshare.web.function.request_log import RequestLog
 from polyshare.web.function.routing import Found, Router
 from polyshare.web.problems import problem
 from polyshare.web.query import Query, read_query
@@ -34,6 +33,7 @@ from polyshare.web.request import (
     json_body,
     read_body,
 )
+from polyshare.web.request_log import RequestLog
 from polyshare.web.route import Answer, Call, Content, Route
 from polyshare.web.threads import in_thread
 

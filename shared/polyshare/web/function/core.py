@@ -20,12 +20,12 @@ from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.access.callers import check_site
 from polyshare.web.function.readiness import Readiness
-from polyshare.web.function.request_log import RequestLog, observed
 from polyshare.web.problems import problem
 from polyshare.web.request import (
     restore_address,
     route_path,
 )
+from polyshare.web.request_log import RequestLog, observed
 from polyshare.web.threads import in_thread
 
 _log = logging.getLogger("polyshare")

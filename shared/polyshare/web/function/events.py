@@ -19,12 +19,12 @@ from polyshare.web.access.callers import check_platform
 from polyshare.web.access.notifiers import consent
 from polyshare.web.function.api import ApiFunction
 from polyshare.web.function.core import ports_of, send_events
-from polyshare.web.function.request_log import RequestLog
 from polyshare.web.function.routing import Found
 from polyshare.web.request import (
     idempotency_key,
     read_body,
 )
+from polyshare.web.request_log import RequestLog
 from polyshare.web.route import Route
 from polyshare.web.threads import in_thread
 
