@@ -9,7 +9,7 @@ from polyshare.ledger import artifacts
 from polyshare.operations.reading.prove import contract, proof, trust
 from polyshare.operations.reading.prove import records as all_records
 from polyshare.web.function import ApiFunction
-from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query
+from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
 
 
@@ -18,6 +18,7 @@ class ProofQuery(Query, frozen=True):
     logged: Annotated[
         int, Meta(ge=0, le=LARGEST_INTEGER, description="size of the ledger's log that the caller knows")
     ] = 0
+    move: Annotated[str, documented("contract of an alias's move", pattern="^0x[0-9a-fA-F]{40}$")] = ""
 
 
 def trust_root(call: Call) -> Answer:
@@ -29,13 +30,14 @@ def state(call: Call) -> Answer:
     """A proof of the current state of a contract and of its ancestors. Everything in it is public on the ledger.
 
     `pinned` is the block at which the caller pinned the validators, `logged` the size of the log that it saw last.
+    With `move`, the proof also shows whether that move of an alias is the newest one.
     """
     query: ProofQuery = call.query
-    return Answer(200, proof(call.ports, call.path["address"], query.pinned, query.logged))
+    return Answer(200, proof(call.ports, call.path["address"], query.pinned, query.logged, query.move))
 
 
 def records(call: Call) -> Answer:
-    """The contracts of all assets on the ledger, with their numbers, for an audit. No names."""
+    """The contracts of all assets and moves of aliases on the ledger, with their numbers, for an audit. No names."""
     return Answer(200, all_records(call.ports, call.query.cursor))
 
 

@@ -366,10 +366,11 @@ class Ledger(Protocol):
         """Who vouches for new blocks."""
         ...
 
-    def prove(self, address: bytes, since: int = 0, logged: int = 0) -> LedgerProof:
+    def prove(self, address: bytes, since: int = 0, logged: int = 0, move: bytes | None = None) -> LedgerProof:
         """Prove the state of an asset and its ancestors, or that of the registry.
 
-        To verifiers who know the validators of block `since`, or the log when it had `logged` entries.
+        To verifiers who know the validators of block `since`, or the log when it had `logged` entries. With the
+        address of an alias's `move`, the proof also shows whether that is the newest one.
 
         Raises NotFound if it isn't on the ledger yet.
         """

@@ -127,7 +127,7 @@ class FakeLedger:
     def finality(self) -> Log:
         return Log(fake_state.log_key().text)
 
-    def prove(self, address: bytes, since: int = 0, logged: int = 0) -> LedgerProof:
+    def prove(self, address: bytes, since: int = 0, logged: int = 0, move: bytes | None = None) -> LedgerProof:
         if address not in self._contracts:
             raise NotFound(f"the ledger has no contract at 0x{address.hex()} yet")
         time = self._now() if self._now else _FIRST_BLOCK + self._block * _PERIOD

@@ -8,7 +8,7 @@ from msgspec import Meta, Struct
 
 from polyshare.api.catalogue import Relative
 from polyshare.api.common import Address, Hex32, Id, Name, Request, Shown, Size, Time, Version
-from polyshare.api.govern import Attestation
+from polyshare.api.govern import Attestation, SealedMove
 from polyshare.api.prove import Chain, LedgerProof
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict
@@ -84,6 +84,13 @@ class RevokedDocument(Struct):
     anchored: bool
 
 
+class AliasDocument(Struct, kw_only=True):
+    """The newest move of the alias by which an asset was requested."""
+
+    move: SealedMove
+    anchored: bool
+
+
 class AssetDocument(Shown, kw_only=True):
     """Everything needed to check an asset against the ledger. `polyshare fetch` saves it as polyshare.json."""
 
@@ -118,6 +125,8 @@ class AssetDocument(Shown, kw_only=True):
     attestations: list[Attestation] = []
     proof: LedgerProof | None = None
     """Proves the record, the result and the lineage without a node of the ledger."""
+    alias: AliasDocument | None = None
+    """Only of an asset that was requested as org/name@alias."""
 
     def refuse_revoked(self, reference: str, advice: str = "") -> None:
         """Raises errors.Conflict if the asset is revoked."""

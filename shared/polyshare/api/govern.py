@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
-from polyshare.api.common import NAME, Hex32, Id, Name, Organisation, Request, Size, Text, Time, Version
+from polyshare.api.common import NAME, Address, Hex32, Id, Name, Organisation, Request, Size, Text, Time, Version
 from polyshare.domain.assets import Visibility
 
 
@@ -46,8 +46,33 @@ class SetVisibility(Request):
     visibility: Visibility
 
 
-class SetAlias(Request):
+class SignedMove(Request):
+    """The caller's SSH signature of a move, with the values that it covers besides the alias and the version."""
+
+    previous: Address | None
+    """The `address` of the alias's newest move; null for its first move."""
+    salt: Hex32
+    signature: Annotated[str, Meta(max_length=1000)]
+
+
+class SetAlias(Request, omit_defaults=True):
     alias: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
+    signed: SignedMove | None = None
+
+
+class SealedMove(Struct, kw_only=True):
+    """A move of an alias. These values give its record on the ledger, which shows none of them but `previous`."""
+
+    reference: Annotated[str, Meta(max_length=200, pattern=r"^[a-z0-9._-]+/[a-z0-9._-]+@[a-z0-9._-]+$(?!\n)")]
+    """org/name@alias."""
+    asset: Address | None
+    """The contract of the chosen version; null if the move removed the alias."""
+    number: Version
+    """1 for the alias's first move on the ledger."""
+    previous: Address | None
+    """The contract of the move before."""
+    salt: Hex32
+    signature: Annotated[str, Meta(max_length=1000)] | None = None
 
 
 class AliasMove(Struct, kw_only=True):
@@ -59,6 +84,8 @@ class AliasMove(Struct, kw_only=True):
     removed: bool
     by: str
     at: Time
+    address: Address | None = None
+    """The contract of its record. Moves of earlier releases have none."""
 
 
 class Aliases(Struct):

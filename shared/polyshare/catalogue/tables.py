@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0401"  # the newest of migrations/versions, which results in these tables
+REVISION = "0402"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -214,6 +214,8 @@ stages = sa.Table(
     sa.Index("stages_by_asset", "asset", "row"),
 )
 
+MOVE_ENTRY = "move"  # a key in the `entry` of a write whose record is that of an alias's move, not of an asset
+
 writes = sa.Table(
     "writes",  # to the ledger
     metadata,
@@ -222,7 +224,7 @@ writes = sa.Table(
     sa.Column("action", _word(8), nullable=False),  # register | result | revoke | attest
     sa.Column("number", sa.SmallInteger, nullable=False, server_default="0"),  # of attestations: 0, 1, …
     sa.Column("entry", _Json, nullable=False),  # the fields of a ports.Entry, bytes as hex
-    sa.Column("after", _Json, nullable=False),  # ids of the assets that must be anchored before
+    sa.Column("after", _Json, nullable=False),  # ids of the assets or moves that must be anchored before
     sa.Column("state", _word(8), nullable=False),  # pending | sent | done | rejected
     sa.Column("transaction", sa.LargeBinary(32)),
     sa.Column("reason", sa.Text),
@@ -292,6 +294,11 @@ aliases = sa.Table(
     sa.Column("removed", sa.Boolean, nullable=False),  # whether the move removed the alias
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),  # grows with every move of an alias
+    # its record, whose row of `writes` has this id as its asset; NULL in moves of earlier releases
+    sa.Column("id", Id),
+    sa.Column("address", _word(42)),
+    sa.Column("sealed", _Json),  # an api.SealedMove
+    sa.Index("aliases_by_id", "id"),
     sa.Index("aliases_by_name", "organisation", "name", "alias", "at"),
     sa.Index("aliases_by_asset", "asset"),
 )

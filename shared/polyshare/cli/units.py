@@ -27,6 +27,22 @@ def duration(limit: str | None) -> int | None:
     return found
 
 
+def _max_age(_context: click.Context, _option: click.Parameter, text: str | None) -> int | None:
+    if text is None:
+        return None
+    if not (found := read_seconds(text)):
+        raise click.BadParameter(f"{text!r} is not a duration such as 30s, 10min or 2d")
+    return found
+
+
+max_age_option = click.option(
+    "--max-age",
+    metavar="DURATION",
+    callback=_max_age,
+    help="Refuse an older proof, which may hide a revocation or a move of the alias; for example 10min.",
+)
+
+
 def size(text: str | None, option: str = "--memory") -> int | None:
     """Parse an option in bytes."""
     if text is None:

@@ -66,6 +66,7 @@ class Client:
         memory: The job's memory limit, in bytes.
         disk: The job's disk limit, in bytes.
         allow_revoked: Accept revoked inputs.
+        max_age: Raise Undecided unless the proof is at most this many seconds old. An older one may hide a revocation.
         ref: An asset: `org/name`, `org/name@3`, `org/name@alias`, a UUID or a contract address.
             Some methods also accept its document.
         organisation: The organisation that you act for. Needed only if you belong to several.
@@ -523,6 +524,7 @@ class Client:
         part: str = "main",
         force: bool = False,
         progress: Progress | None = None,
+        max_age: float | None = None,
     ) -> Fetched:
         """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
 
@@ -546,7 +548,7 @@ class Client:
 
         progress = progress or default_progress()
         return reading.fetch_asset(
-            self._connection, ref, Path(folder), paths, part=part, force=force, progress=progress
+            self._connection, ref, Path(folder), paths, part=part, force=force, progress=progress, max_age=max_age
         )
 
     def files(self, ref: str | api.AssetDocument) -> Listing:
@@ -621,15 +623,20 @@ class Client:
         with self.open(document, "certificate.json") as file:
             return decode(file.read())
 
-    def checked_document(self, ref: str | api.AssetDocument, *, proven: bool = True) -> api.AssetDocument:
-        """An asset's document with its proof. Waits up to 15 seconds until a new asset is on the ledger.
+    def checked_document(
+        self, ref: str | api.AssetDocument, *, proven: bool = True, max_age: float | None = None
+    ) -> api.AssetDocument:
+        """An asset's document with its proof. Waits up to 15 seconds until a new asset or move is on the ledger.
+
+        For `org/name@alias`, it proves that the alias points to this version. Raises Mismatch if the registry withholds
+        a move, and Conflict if the newest move is not on the ledger by then.
 
         Args:
             proven: Raise Conflict if a ledger is pinned and the asset is not proven by then.
         """
         from polyshare.client.proofs import documents
 
-        return documents.checked_document(self._connection, ref, proven=proven)
+        return documents.checked_document(self._connection, ref, proven=proven, max_age=max_age)
 
     def prove(self, address: str) -> api.LedgerProof:
         """Prove the current state of a contract and of its ancestors. Raises NotFound if it isn't on the ledger yet.
@@ -651,6 +658,7 @@ class Client:
         progress: Progress | None = None,
         partial: bool = False,
         allow_revoked: bool = False,
+        max_age: float | None = None,
     ) -> Report:
         """Identify local files and check the claims about them, with the registry's newest proof.
 
@@ -661,6 +669,7 @@ class Client:
             rpc: The URL of a ledger node that supplies the proof instead.
             partial: Accept missing files.
             allow_revoked: Accept revoked sources, but no revoked asset.
+            max_age: The verdict is undecided if the proof is older than this many seconds.
         """
         from polyshare.verify import node_source, verify
 
@@ -674,6 +683,7 @@ class Client:
             progress=progress or default_progress(),
             partial=partial,
             allow_revoked=allow_revoked,
+            max_age=max_age,
         )
 
     def trusted(self) -> Profile:
@@ -724,12 +734,17 @@ class Client:
         """The history of all aliases of an asset's name, newest first."""
         return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
 
-    def set_alias(self, ref: str, alias: str) -> api.Aliases:
+    def set_alias(self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None) -> api.Aliases:
         """Point `org/name@alias` at a version. Raises Conflict if it is unusable, and Invalid if it has no name.
 
         Args:
             alias: A name such as `production`.
+            sign: The file of an Ed25519 SSH key. Its signature shows that the registry did not make the move itself.
         """
+        if sign is not None:
+            from polyshare.client.proofs.signed_moves import set_signed_alias
+
+            return set_signed_alias(self._connection, ref, alias, Path(sign))
         return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias))
 
     def remove_alias(self, ref: str) -> api.Aliases:

@@ -68,6 +68,8 @@ def environment(connection: Connection, image: str) -> api.Environment:
 
 
 def _is_about(found: api.AssetDocument, ref: str) -> bool:
+    if found.alias is not None and found.alias.move.reference != ref:
+        return False
     if is_address(ref):
         former = Metadata.from_json(found.metadata).values().get(FORMER_ADDRESS)
         return ref.lower() in (found.address.lower(), former)

@@ -32,9 +32,10 @@ def fetch_asset(
     part: str,
     force: bool,
     progress: Progress,
+    max_age: float | None = None,
 ) -> Fetched:
     """Download an asset's files into a folder."""
-    document, report = check(connection, ref, proven=False)  # `verify` says what is open
+    document, report = check(connection, ref, proven=False, max_age=max_age)  # `verify` says what is open
     fetched = fetch(
         connection.endpoint,
         document,
@@ -45,6 +46,7 @@ def fetch_asset(
         progress=progress,
         cache=connection.cache,
         trust_root=trusted(connection).trust_root(),
+        renew_proof=max_age is not None,
     )
     return replace(fetched, revoked_sources=report.revoked_sources, document=document)
 

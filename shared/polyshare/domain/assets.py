@@ -135,6 +135,12 @@ def check_alias(text: str) -> str:
     return text
 
 
+def alias_in(reference: str) -> str | None:
+    """The alias in a valid reference of any form, if it has one."""
+    _, _, which = reference.partition("@")
+    return which if _ALIAS.fullmatch(which) else None
+
+
 def split_path(path: str) -> tuple[str, str]:
     """Split org/name[@version]/path or uuid/path into the reference of an asset and a path in it."""
     first, _, rest = path.strip("/").partition("/")

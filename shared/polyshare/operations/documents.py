@@ -22,7 +22,7 @@ _LINKS = (
     .order_by(parents.c.position)
 )
 _MOVES = sa.select(aliases).where(aliases.c.asset == sa.bindparam("asset")).order_by(aliases.c.at)
-MOVE = ("alias", "removed", "by", "at")  # fields of an alias move
+MOVE = ("alias", "removed", "by", "at", "id", "address", "sealed")  # fields of an alias move
 
 # Fields of a registration that remain after the asset is erased.
 PERMANENT = ("id", "kind", "organisation", "owner", "name", "version", "supersedes", "visibility", "created")

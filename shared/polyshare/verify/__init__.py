@@ -14,7 +14,8 @@ every value in it is checked.
  8. result     the result slot holds the digest of the document's result
  9. revocation the revocation slot is empty; for a translation, also that of its model
 10. lineage    each link in the record is the address of an ancestor's record, which is on the ledger and not revoked
-11. since      whether there is a newer version (verify.versions), and who got the same result (verify.attestations)
+11. since      whether there is a newer version (verify.versions), who got the same result (verify.attestations), and
+               whether the alias by which the asset was fetched still points to it (verify.aliases)
 
 Steps 7 to 11 read the ledger's state from a proof, which leads to the state root in the block header. The proof is in
 the document. A registry or a node can supply a newer one, which shows whether the asset was revoked since.
@@ -29,9 +30,11 @@ from pathlib import Path
 from polyshare.api import AssetDocument, LedgerProof
 from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Mismatch, PolyshareError
+from polyshare.ledger.moves import move_address
 from polyshare.pickles import recognition
 from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.document import content_of, files_of
+from polyshare.verify.freshness import with_freshness
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
 from polyshare.verify.lookup import Profile, Registry
@@ -63,18 +66,22 @@ def node_source(url: str, trust_root: TrustRoot) -> ProofSource:
         url: The node's URL, or several separated by commas.
         trust_root: The ledger that the node must serve.
     """
-    return ProofSource(
-        lambda document: prove_with(url, trust_root, bytes.fromhex(document.address[2:])), f"the node {url}"
-    )
+
+    def prove(document: AssetDocument) -> LedgerProof:
+        move = move_address(document.alias.move, trust_root) if document.alias else None
+        return prove_with(url, trust_root, bytes.fromhex(document.address[2:]), move)
+
+    return ProofSource(prove, f"the node {url}")
 
 
-def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
+def prove_with(url: str, trust_root: TrustRoot, address: bytes, move: bytes | None = None) -> LedgerProof:
     """Get a proof from a ledger node. Raises Unavailable if no node answers.
 
     Args:
         url: As for `node_source`.
         address: The 20 bytes of an asset's contract address, or of the registry's.
         trust_root: As for `node_source`.
+        move: The address of an alias's move, to prove that too.
     """
     # Late, because offline verification needs no HTTP library.
     from polyshare.ledger.chain.read import check_contracts
@@ -83,7 +90,7 @@ def prove_with(url: str, trust_root: TrustRoot, address: bytes) -> LedgerProof:
 
     since = trust_root.finality.block if isinstance(trust_root.finality, Validators) else 0
     with Nodes(url, admit=lambda node: check_contracts(node, trust_root)) as node:
-        return prover.prove(node, trust_root, address, since=since)
+        return prover.prove(node, trust_root, address, since=since, move=move)
 
 
 def verify(
@@ -98,6 +105,7 @@ def verify(
     rpc: str | None = None,
     partial: bool = False,
     allow_revoked: bool = False,
+    max_age: float | None = None,
 ) -> Report:
     """Verify local files. If several assets have their content, report the one with the worst verdict.
 
@@ -114,6 +122,7 @@ def verify(
         rpc: The URL of a ledger node, used if there is no `source`.
         partial: Accept missing files.
         allow_revoked: Accept revoked sources, but no revoked asset.
+        max_age: The verdict is undecided if the proof is older than this many seconds.
     """
     if client is not None and client.profile in (trust_root, profile):
         trust_root = client.trusted()
@@ -121,9 +130,10 @@ def verify(
     def check(files: LocalFiles) -> Report:
         if files.document is None:
             return Report(str(path), tuple(files.checks))
-        return verify_document(
+        report = verify_document(
             files, trust_root, source=source, path=str(path), profile=profile, rpc=rpc, allow_revoked=allow_revoked
         )
+        return with_freshness(report, max_age)
 
     found = identify(path, client, progress, proof, partial=partial)
     reports = map(check, (found, *found.others))
@@ -179,7 +189,7 @@ def verify_document(
         found.document,
         steps.revoked,
         block.header.number,
-        block.header.time,
+        block.time,
         block.by,
         steps.revoked_sources,
         found.partial,

@@ -49,15 +49,14 @@ def verify_disclosure(
     label = record.kind.label.replace("_", " ")
     checks = [Check("asset", Outcome.PROVEN, f"the {label} {disclosure.address} is on the ledger")]
     checks += _fields(disclosure, record.metadata_root)
-    header = block.header
     if revoked:
         checks.append(Check("revocation", Outcome.REFUTED, f"the asset is {next(iter(revoked.values()))}"))
     else:
-        checks.append(Check("revocation", Outcome.PROVEN, f"not revoked as of {minute(header.time)}"))
+        checks.append(Check("revocation", Outcome.PROVEN, f"not revoked as of {minute(block.time)}"))
     checks += check_sources(ancestors, allow_revoked=allow_revoked)
     revocation = RevokedDocument("", 0, True) if revoked else None
     sources = tuple(one.name for one in ancestors if one.is_revoked)
-    return Report(path, tuple(checks), None, revocation, header.number, header.time, block.by, sources)
+    return Report(path, tuple(checks), None, revocation, block.header.number, block.time, block.by, sources)
 
 
 def _fields(disclosure: Disclosure, root: bytes) -> Iterator[Check]:

@@ -13,12 +13,13 @@ from itertools import pairwise
 
 from polyshare.api import LedgerProof, LogProof, SealedHeader
 from polyshare.domain import tree
+from polyshare.domain.assets import LATEST_TIME
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, Mismatch, Undecided
 from polyshare.ledger.proofs import rlp, trie
 from polyshare.ledger.proofs.headers import Header, confirms, faulty, quorum
-from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signing_log
-from polyshare.ledger.record import ATTESTATIONS, MOST_ATTESTATIONS, RESULT, REVOCATION, attestation_slot
+from polyshare.ledger.proofs.notes import Note, VerifierKey, check_checkpoint, signing_log
+from polyshare.ledger.record import ATTESTATIONS, MOST_ATTESTATIONS, RESULT, REVOCATION, SUCCESSOR, attestation_slot
 from polyshare.ports import AssetState, Log, TrustRoot, Validators
 
 _NO_CODE = keccak256(b"")
@@ -30,10 +31,11 @@ class Rewritten(Mismatch):
 
 @dataclass(frozen=True, slots=True)
 class Vouched:
-    """A block header, and who vouches for it: "4 of 4 validators"."""
+    """A block header, who vouches for it ("4 of 4 validators"), and the time at which it was the newest for them."""
 
     header: Header
     by: str
+    time: int  # Unix seconds
 
 
 def check_block(proof: LedgerProof, trust_root: TrustRoot, node: str = "") -> Vouched:
@@ -44,13 +46,13 @@ def check_block(proof: LedgerProof, trust_root: TrustRoot, node: str = "") -> Vo
     header = Header(proof.block.header)
     match trust_root.finality:
         case Validators() as pinned:
-            return Vouched(header, _check_seals(proof, header, pinned))
+            return Vouched(header, _check_seals(proof, header, pinned), header.time)
         case Log() as pinned:
             if proof.log is None:
                 raise Undecided("the proof has no checkpoint of the log that the trust root names")
-            return Vouched(header, _check_log(header, proof.log, pinned))
+            return Vouched(header, _check_log(header, proof.log, pinned), _logged_time(header, proof.log, pinned))
     if node:
-        return Vouched(header, f"{node} alone")
+        return Vouched(header, f"{node} alone", header.time)
     raise Undecided("the trust root names nobody who vouches for blocks: run polyshare trust pin")
 
 
@@ -70,6 +72,10 @@ class ProvenState:
             raise Mismatch(f"the proof lacks the code of the contract 0x{address.hex()}")
         result, revocation = (self.word(address, slot) for slot in (RESULT, REVOCATION))
         return AssetState(self._nodes.get(code_hash, b""), result, revocation, self.block)
+
+    def successor(self, address: bytes) -> bytes:
+        """The first contract that superseded this one; zeros if there is none."""
+        return self.word(address, SUCCESSOR)[12:]
 
     def attestations(self, address: bytes) -> list[bytes]:
         """The digests of all attestations of an asset."""
@@ -139,3 +145,22 @@ def _check_log(header: Header, proof: LogProof, pinned: Log) -> str:
     others = f"and {len(witnesses)} of {len(pinned.witnesses)} witnesses" if witnesses else "alone"
     replaced = ", in a log that was replaced since" if log.since < trusted.since else ""
     return f"the operator's key {others}{replaced}"
+
+
+def _logged_time(header: Header, proof: LogProof, pinned: Log) -> int:
+    """The time at which a header was the log's newest. An idle chain makes no blocks, so dated signatures show it.
+
+    If the trust root requires witnesses, only theirs count.
+    """
+    note = Note.parse(proof.checkpoint)
+    if pinned.quorum:
+        signers = list({key.key: key for key in map(VerifierKey, pinned.witnesses)}.values())
+    else:
+        signers = [signing_log(proof.checkpoint, VerifierKey(pinned.key)).dating]
+    times = sorted((at for key in signers if (at := note.signed_at(key)) is not None), reverse=True)
+    needed = max(pinned.quorum, 1)
+    if len(times) < needed:
+        return header.time
+    signed = min(times[needed - 1], int(LATEST_TIME))
+    is_newest = proof.index == note.checkpoint.size - 1
+    return signed if is_newest else min(signed, header.time)

@@ -55,6 +55,8 @@ class FieldCheck(Check):
 USED = "; the job used its content"  # in the details of the checks of a model's inputs
 DECLARED = " (declared at import, not proven)"  # in those of an imported model's sources
 SOURCES = "sources not revoked"
+ALIAS, ALIAS_SIGNED = "alias", "alias signed"
+FRESH = "fresh"
 _REGISTERED = ("document", "record", "contract", "block", "ledger")
 _RESULT = ("record", "block", "ledger", "result")
 _IDENTITY = ("files", "content", "document", "record", "contract", "block", "ledger", "result")
@@ -69,7 +71,7 @@ class Report:
     document: AssetDocument | None = None
     revoked: RevokedDocument | None = None  # from the ledger; the reason is "" if unknown
     block: int | None = None  # of the ledger's state that was checked
-    time: int | None = None  # of that block, in Unix seconds
+    time: int | None = None  # at which that block was the ledger's newest, in Unix seconds
     vouched: str | None = None  # who vouches for the block
     revoked_sources: tuple[str, ...] = ()  # such as "dataset acme/digits@1"
     partial: bool = False  # whether the asset has files that were not checked
@@ -191,7 +193,7 @@ def _claims(report: Report) -> Iterator[Check]:
     if any(check.name == "signature" for check in report.checks):
         yield _claim(report, "signed", ("record", "signature"), _detail(report, "signature"))
     yield _claim(report, "not revoked", ("block", "ledger", "revocation"), f"as of {at}")
-    for name in (SOURCES, "newest", "reproduced", "same content", "newer proof"):
+    for name in (SOURCES, "newest", "reproduced", ALIAS, ALIAS_SIGNED, FRESH, "same content", "newer proof"):
         yield from (check for check in report.checks if check.name == name)
 
 

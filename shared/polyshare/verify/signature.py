@@ -83,6 +83,15 @@ def parse_key(line: str) -> bytes:
     return key
 
 
+def describe_signer(key: bytes, signers: Mapping[str, str]) -> tuple[bool, str]:
+    """Whether a trust root with these `signers` accepts a key, and who signed with it."""
+    name = next((name for name, line in signers.items() if parse_key(line) == key), None)
+    if name is None and signers:
+        return False, f"by the SSH key {fingerprint(key)}, which you don't know"
+    who = f"{name}, with" if name else "the holder of"
+    return True, f"by {who} the SSH key {fingerprint(key)}"
+
+
 def fingerprint(key: bytes) -> str:
     """As `ssh-keygen -l` prints it."""
     blob = b"".join(len(one).to_bytes(4, "big") + one for one in (_KEY_TYPE, key))

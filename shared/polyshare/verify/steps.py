@@ -16,14 +16,15 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.record import FAILED, Record, asset_address, clone_code, result_digest
 from polyshare.ports import AssetState, TrustRoot
+from polyshare.verify.aliases import check_alias, check_move
 from polyshare.verify.attestations import check_attestations
 from polyshare.verify.document import check_content, content_of, manifest_of, sealed_count, signed_by
 from polyshare.verify.lineage import Read, ancestors_of, check_lineage
 from polyshare.verify.migrated import migration
 from polyshare.verify.proof import ProvenState
-from polyshare.verify.report import Check, Outcome
+from polyshare.verify.report import ALIAS, Check, Outcome
 from polyshare.verify.revocation import check_revocation, check_sources, revocations
-from polyshare.verify.signature import fingerprint, parse_key
+from polyshare.verify.signature import describe_signer
 from polyshare.verify.versions import check_newest
 
 
@@ -51,6 +52,7 @@ class Steps:
         self._guard("record", lambda: self._record(self._packed))
         if self._packed.kind != Kind.TRANSLATION:  # the registry makes them by itself
             self._guard("signature", self._signature)
+        self._guard(ALIAS, self._move)
         return self._contract(self._packed)
 
     def check_ledger(self, read: Read) -> bool:
@@ -79,6 +81,7 @@ class Steps:
         """Step 11."""
         self._guard("newest", lambda: self._newest(state))
         self._guard("reproduced", lambda: self._reproduced(state))
+        self._alias(state)
 
     def count_revocations(self, read: Read) -> tuple[int, int]:
         """The revocations of the asset, and of its sources, that a proof shows."""
@@ -171,12 +174,13 @@ class Steps:
             if signers:
                 self.add("signature", Outcome.OPEN, "no registrant signed it")
             return
-        name = next((name for name, line in signers.items() if parse_key(line) == key), None)
-        if name is None and signers:
-            self.add("signature", Outcome.OPEN, f"by the SSH key {fingerprint(key)}, which you don't know")
-        else:
-            who = f"{name}, with" if name else "the holder of"
-            self.add("signature", Outcome.PROVEN, f"by {who} the SSH key {fingerprint(key)}")
+        is_accepted, signer = describe_signer(key, signers)
+        self.add("signature", Outcome.PROVEN if is_accepted else Outcome.OPEN, signer)
+
+    def _move(self) -> None:
+        if self.document.alias is not None:
+            signers = self.pinned.signers if self.pinned else {}
+            self.checks += check_move(self.document, self.document.alias.move, signers)
 
     # 5
     def _contract(self, record: Record) -> bool:
@@ -250,6 +254,12 @@ class Steps:
     def _reproduced(self, state: ProvenState) -> None:
         assert self.pinned is not None
         self.checks += check_attestations(self.document, state.attestations(self._address), self.pinned.signers)
+
+    def _alias(self, state: ProvenState) -> None:
+        assert self.pinned is not None
+        is_forged = any(check.name == ALIAS for check in self.checks)
+        if self.document.alias is not None and not is_forged:
+            self.checks.append(check_alias(self.document.alias.move, state, self.pinned))
 
     @property
     def _address(self) -> bytes:

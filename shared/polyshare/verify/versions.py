@@ -11,7 +11,7 @@ from polyshare.api import AssetDocument, LedgerProof, RelativeResult
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.record import FAILED, SCHEMA, SUCCESSOR, record_of
+from polyshare.ledger.record import FAILED, SCHEMA, record_of
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState
 from polyshare.verify.report import Check, Outcome
@@ -21,12 +21,12 @@ _MAX_VERSIONS = 100
 
 def check_newest(document: AssetDocument, state: ProvenState, pinned: TrustRoot) -> Check:
     """Raises Mismatch or Invalid if the proof lacks the asset's own link to its next version."""
-    at, skipped = _successor(state, bytes.fromhex(document.address[2:])), 0
+    at, skipped = state.successor(bytes.fromhex(document.address[2:])), 0
     while any(at):
         try:
             usable = _is_usable(state, at, pinned) if skipped < _MAX_VERSIONS else None
             if usable is False:
-                at, skipped = _successor(state, at), skipped + 1
+                at, skipped = state.successor(at), skipped + 1
                 continue
         except (Invalid, Mismatch):  # the proof ends here; a dataset gets its record only when it is complete
             usable = True if document.kind == Kind.DATASET.label else None
@@ -44,7 +44,7 @@ def outcome_nodes(
     """The nodes that show the outcomes of later trainings, up to the first success. Raises Invalid, Mismatch."""
     state = ProvenState(proof, Header(proof.block.header))
     for _ in range(_MAX_VERSIONS):
-        if not any(address := _successor(state, address)):
+        if not any(address := state.successor(address)):
             return
         version = state.asset(address)
         if any(version.result) and not any(version.revocation) and (result := result_of("0x" + address.hex())):
@@ -56,10 +56,6 @@ def outcome_nodes(
             yield node
             if result.outcome != FAILED:
                 return
-
-
-def _successor(state: ProvenState, address: bytes) -> bytes:
-    return state.word(address, SUCCESSOR)[12:]
 
 
 def _is_usable(state: ProvenState, address: bytes, pinned: TrustRoot) -> bool | None:

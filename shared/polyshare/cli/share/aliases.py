@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 import click
 
@@ -18,11 +19,17 @@ def alias() -> None:
 @alias.command("set")
 @click.argument("ref")
 @click.argument("name", metavar="ALIAS")
+@click.option(
+    "--sign",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="KEY",
+    help="Sign the move with this Ed25519 SSH key.",
+)
 @with_json
-def set_(out: Output, ref: str, name: str) -> None:
+def set_(out: Output, ref: str, name: str, sign: Path | None) -> None:
     """Point an alias at a version, for example: polyshare alias set org/name@3 production."""
     with out.client() as client:
-        found = client.set_alias(ref, name)
+        found = client.set_alias(ref, name, sign=sign)
     out.answer(found, lambda: _print(found))
 
 

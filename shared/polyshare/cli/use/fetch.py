@@ -9,6 +9,7 @@ import click
 
 from polyshare.cli.document import print_document
 from polyshare.cli.output import Output, echo, following, style, with_json
+from polyshare.cli.units import max_age_option
 
 
 @click.command()
@@ -28,8 +29,11 @@ from polyshare.cli.output import Output, echo, following, style, with_json
     help="Which files. The report has the log, and what a training saved.",
 )
 @click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset, and name them.")
+@max_age_option
 @with_json
-def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, part: str, force: bool) -> None:
+def fetch(
+    out: Output, ref: str, paths: tuple[str, ...], output: Path | None, part: str, force: bool, max_age: int | None
+) -> None:
     """Download and verify an asset's files, or only some: files, folders, or patterns such as '*.csv'.
 
     After an interruption, run the same command to resume. A folder with another version of the same name is updated.
@@ -40,7 +44,7 @@ def fetch(out: Output, ref: str, paths: tuple[str, ...], output: Path | None, pa
         if part != "main":
             name += f"-{part}"
         folder = output or Path(name)
-        fetched = client.fetch(document, folder, paths=paths, part=part, force=force, progress=out.progress)
+        fetched = client.fetch(ref, folder, paths=paths, part=part, force=force, progress=out.progress, max_age=max_age)
     document = fetched.document or document
     answer = {
         "folder": str(fetched.folder),

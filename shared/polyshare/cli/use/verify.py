@@ -13,6 +13,7 @@ import msgspec
 
 from polyshare.api import Disclosure
 from polyshare.cli.output import Output, echo, following, style, with_json
+from polyshare.cli.units import max_age_option
 from polyshare.cli.use.trust_root import is_first_use, pinned, read_trust
 from polyshare.domain import decoding
 from polyshare.domain.listing import Listing, write
@@ -24,6 +25,7 @@ from polyshare.verify import verify as check
 from polyshare.verify.disclosure import disclose as make
 from polyshare.verify.disclosure import verify_disclosure
 from polyshare.verify.document import DOCUMENT, files_of, manifest_of, only, refuse_duplicate_keys
+from polyshare.verify.freshness import with_freshness
 from polyshare.verify.local_files import is_asset_file
 
 if TYPE_CHECKING:
@@ -41,6 +43,7 @@ _File = click.Path(exists=True, dir_okay=False, path_type=Path)
 @click.option("--offline", is_flag=True, help="Ask nobody. Revocations after the proof was made stay unnoticed.")
 @click.option("--partial", is_flag=True, help="Accept a folder that lacks some of the asset's files.")
 @click.option("--allow-revoked", is_flag=True, help="Accept revoked sources. The asset itself must not be revoked.")
+@max_age_option
 @with_json
 def verify(
     out: Output,
@@ -51,6 +54,7 @@ def verify(
     offline: bool,
     partial: bool,
     allow_revoked: bool,
+    max_age: int | None,
 ) -> int:
     """Check what is claimed of a file or folder, without trusting whoever sent it.
 
@@ -63,6 +67,7 @@ def verify(
     disclosure = None if proof else _disclosure(path)
     if disclosure is not None:
         report = verify_disclosure(disclosure, _required(root), path=str(path), allow_revoked=allow_revoked)
+        report = with_freshness(report, max_age)
     else:
         report = check(
             path,
@@ -73,6 +78,7 @@ def verify(
             progress=out.progress,
             partial=partial,
             allow_revoked=allow_revoked,
+            max_age=max_age,
         )
     return _answer(out, report, not trust and is_first_use())
 

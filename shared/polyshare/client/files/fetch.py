@@ -59,10 +59,12 @@ def fetch(
     progress: Progress,
     cache: Cache | None = None,
     trust_root: TrustRoot | None = None,
+    renew_proof: bool = False,
 ) -> Fetched:
     """Download an asset's files, or those at `paths`, and save its document beside them.
 
-    Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`.
+    Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`. With
+    `renew_proof`, it saves the document even if only the time of its proof is new.
     """
     if document.erased:
         raise Erased(f"the files of {document.id} were erased; for its record, run polyshare show {document.id}")
@@ -70,7 +72,7 @@ def fetch(
         raise Conflict(_nothing(document, part))
     listing = open_listing(endpoint, document, part, cache)
     chosen = choose(listing, paths) if paths else None
-    job = _Fetch(endpoint, document, listing, folder, part, force, progress, cache, trust_root)
+    job = _Fetch(endpoint, document, listing, folder, part, force, progress, cache, trust_root, renew_proof)
     if fetched := job.without_writing(chosen):
         return fetched
     with locked(folder, progress) as partial:
@@ -88,6 +90,7 @@ class _Fetch:
     progress: Progress
     cache: Cache | None
     trust_root: TrustRoot | None
+    renew_proof: bool
     found: Mapping[str, Found] = field(default_factory=dict)  # the last survey, so that no file is read twice
 
     def without_writing(self, chosen: set[str] | None) -> Fetched | None:
@@ -157,6 +160,8 @@ class _Fetch:
         document = self.document
         if chosen is not None:
             document = _proving(document, self.listing, chosen, working_copy.read(self.folder))
+        if self.renew_proof:
+            return document
         return None if working_copy.is_saved(self.folder, document, self.listing, self.trust_root) else document
 
     def _check_documents(self, saved: AssetDocument | None, supply: Supply) -> list[str]:

@@ -18,7 +18,6 @@ from polyshare.domain.listing import Listed, Listing, write
 from polyshare.domain.manifest import LIST
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.record import SUCCESSOR
 from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, verify_document
 from polyshare.verify.document import DOCUMENT, files_of, listed_files
@@ -178,7 +177,7 @@ def _findings(document: AssetDocument, trust_root: TrustRoot | None) -> object:
         return None
     with suppress(PolyshareError):
         state = ProvenState(document.proof, Header(document.proof.block.header))
-        successor = state.word(bytes.fromhex(document.address[2:]), SUCCESSOR)
+        successor = state.successor(bytes.fromhex(document.address[2:]))
         report = verify_document(LocalFiles(document, ()), trust_root, allow_revoked=True)
         return successor, report.vouched, [(check.name, check.outcome) for check in report.checks]
     return None

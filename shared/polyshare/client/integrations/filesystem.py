@@ -56,7 +56,7 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
         status = self._client.status(reference)
         known = self._assets.get(reference)
         if known is None or known.document.id != status.id or status.revoked or status.erased or not known.files:
-            document = self._client.checked_document(status.id)
+            document = self._client.checked_document(reference)
             document.refuse_revoked(reference)
             known = self._assets[reference] = _Files(document, self._client.files(document))
         return known

@@ -4,35 +4,113 @@ from __future__ import annotations
 
 import time
 from contextlib import suppress
+from dataclasses import replace
 
 from polyshare.api import AssetDocument
 from polyshare.client import queries
 from polyshare.client.connection import Connection
+from polyshare.client.proofs.aliases import AliasMemory
 from polyshare.client.proofs.ledger import proof_source, prove_asset, trusted
-from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable
-from polyshare.verify import LocalFiles, Report, verify_document
+from polyshare.domain.assets import alias_in
+from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable, Undecided
+from polyshare.verify import Check, LocalFiles, Outcome, Report, verify_document
 from polyshare.verify.document import content_of
+from polyshare.verify.freshness import with_freshness
+from polyshare.verify.report import ALIAS, ALIAS_SIGNED, FRESH
 
 _ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof
 _NEW_SECONDS = 3600.0  # later, an asset that isn't on the ledger has a problem that does not pass soon
 _POLL_SECONDS = 0.5
 
 
-def checked_document(connection: Connection, ref: str | AssetDocument, *, proven: bool = True) -> AssetDocument:
+def checked_document(
+    connection: Connection, ref: str | AssetDocument, *, proven: bool = True, max_age: float | None = None
+) -> AssetDocument:
     """An asset's document with its proof. Raises as `check` does."""
-    return check(connection, ref, proven=proven)[0]
+    return check(connection, ref, proven=proven, max_age=max_age)[0]
 
 
-def check(connection: Connection, ref: str | AssetDocument, *, proven: bool) -> tuple[AssetDocument, Report]:
-    """An asset's document with its proof, and the report of its verification.
+def check(
+    connection: Connection, ref: str | AssetDocument, *, proven: bool, max_age: float | None = None
+) -> tuple[AssetDocument, Report]:
+    """An asset's document with its proof, and the report of its verification. A revoked asset raises nothing.
 
-    Raises Mismatch if the document is wrong. With `proven`, raises Conflict if a pinned ledger doesn't confirm it yet.
+    For `org/name@alias`, it also proves that the alias points to this version. A document as `ref` stands for its
+    version, even if its alias has moved on.
+
+    Raises Mismatch if the document is wrong, or the registry withholds a move. Raises Conflict if the alias's newest
+    move is not on the ledger yet, and with `proven` if a pinned ledger doesn't confirm the asset yet. Raises Undecided
+    unless the proof is at most `max_age` seconds old.
     """
-    document = ref if isinstance(ref, AssetDocument) else queries.document(connection, ref)
-    document = _wait_for_anchor(connection, document)
+    if isinstance(ref, str) and alias_in(ref):
+        document, report = _check_alias(connection, ref, max_age)
+    else:
+        document = ref if isinstance(ref, AssetDocument) else queries.document(connection, ref)
+        document = _wait_for_anchor(connection, document)
+        report = _verify(connection, document, max_age)
+    if proven and connection.profile.trust_root() is not None:
+        _require_proven(document, report)
+    return document, report
+
+
+def _check_alias(connection: Connection, ref: str, max_age: float | None) -> tuple[AssetDocument, Report]:
+    root = trusted(connection).trust_root()
+    memory = AliasMemory(connection, root, ref) if root else None
+    end = time.monotonic() + _ANCHOR_SECONDS
+    document = _resolve(connection, ref, end)
+    while True:
+        if memory is not None:
+            memory.check_not_older(document)
+        report = _verify(connection, document, max_age)
+        claim = next((one for one in report.checks if one.name == ALIAS), None)
+        if claim is None or claim.outcome != Outcome.REFUTED:
+            break
+        document = _resolve_again(connection, ref, document, claim, end)
+    if memory is None or document.alias is None:
+        return document, _without_alias(ref, report, max_age)
+    if claim is not None and claim.outcome == Outcome.PROVEN:
+        memory.extend(document.alias.move)
+    elif claim is not None or not document.alias.anchored:
+        raise Conflict(f"the newest move of {ref} is not on the ledger yet: try again, or name a version")
+    elif memory.was_proven or max_age is not None:
+        raise _not_proven(ref, report)
+    return document, report
+
+
+def _resolve(connection: Connection, ref: str, end: float) -> AssetDocument:
+    """The document for an alias. Waits until `end`, a monotonic time, for its newest move to be on the ledger."""
+    document = queries.document(connection, ref)
+    while _is_on_its_way(document) and time.monotonic() < end:
+        time.sleep(_POLL_SECONDS)
+        document = queries.document(connection, ref)
+    return document
+
+
+def _resolve_again(
+    connection: Connection, ref: str, outdated: AssetDocument, claim: Check, end: float
+) -> AssetDocument:
+    """An honest registry's alias can move between its document and its proof. It then names the later move."""
+    document = _resolve(connection, ref, end)
+    if document.alias is None or outdated.alias is None or document.alias.move.number <= outdated.alias.move.number:
+        raise Mismatch(f"nothing was fetched: the registry withholds the newest move of the alias: {claim.detail}")
+    if time.monotonic() > end + _ANCHOR_SECONDS:
+        raise Conflict(f"{ref} moves faster than it can be proven: try again, or name a version")
+    return document
+
+
+def _without_alias(ref: str, report: Report, max_age: float | None) -> Report:
+    """The report if the alias can't be proven: the registry is of an earlier release, or no ledger is pinned."""
+    detail = f"only the registry says that {ref} points to this version"
+    if max_age is not None:
+        raise Undecided(f"{detail}: it sent no proof of the alias, as releases before format 4 do")
+    return replace(report, checks=(*report.checks, Check(ALIAS, Outcome.OPEN, detail, needed=False)))
+
+
+def _verify(connection: Connection, document: AssetDocument, max_age: float | None) -> Report:
+    """Add a new proof to a document, and verify both. Raises Mismatch, and Undecided if the proof is too old."""
     document.proof = None  # it was not compared with what is known of the ledger
     with suppress(NotFound, Unavailable):  # nothing is proven then, but nothing refuted either
-        document.proof = prove_asset(connection, document.address)
+        document.proof = prove_asset(connection, document)
     _require_all_files(document)
     source = proof_source(connection)
     node = source if source.trusted else None  # otherwise the document has the registry's newest proof
@@ -40,26 +118,31 @@ def check(connection: Connection, ref: str | AssetDocument, *, proven: bool) -> 
         LocalFiles(document, ()), trusted(connection).trust_root(), source=node, allow_revoked=True
     )
     _require_not_refuted(document, report)
-    if proven and connection.profile.trust_root() is not None:
-        _require_proven(document, report)
+    report = with_freshness(report, max_age)
+    _require_fresh(document, report)
     document.revoked = report.revoked or document.revoked  # the ledger's word, if the registry hides it
-    return document, report
+    return report
 
 
 def _wait_for_anchor(connection: Connection, document: AssetDocument) -> AssetDocument:
     """Read the document of a new asset again until the asset is on the ledger, for a limited time."""
-    is_new = document.result is not None or document.created > time.time() - _NEW_SECONDS  # trainings take days
-    if not is_new:
-        return document
     end = time.monotonic() + _ANCHOR_SECONDS
-    while not _is_anchored(document) and time.monotonic() < end:
+    while _is_asset_on_its_way(document) and time.monotonic() < end:
         time.sleep(_POLL_SECONDS)
         document = queries.document(connection, document.id)
     return document
 
 
-def _is_anchored(document: AssetDocument) -> bool:
-    return document.anchored and (document.result is None or document.result.anchored)
+def _is_on_its_way(document: AssetDocument) -> bool:
+    """Whether the ledger will soon have the asset or the move of its alias."""
+    is_move_pending = document.alias is not None and not document.alias.anchored
+    return is_move_pending or _is_asset_on_its_way(document)
+
+
+def _is_asset_on_its_way(document: AssetDocument) -> bool:
+    is_new = document.result is not None or document.created > time.time() - _NEW_SECONDS  # trainings take days
+    is_anchored = document.anchored and (document.result is None or document.result.anchored)
+    return is_new and not is_anchored
 
 
 def _require_all_files(document: AssetDocument) -> None:
@@ -78,7 +161,21 @@ def _require_proven(document: AssetDocument, report: Report) -> None:
     needed = {"ledger", "result"} if document.result else {"ledger"}
     if needed <= {one.name for one in report.checks if one.outcome == "proven"}:
         return
-    reasons = (
-        one.detail for one in report.checks if one.outcome == "open" and one.name not in ("content", "signature")
-    )
-    raise Conflict(f"{document.id} is not proven yet: {next(reasons, 'the registry sent no proof')}")
+    raise _not_proven(document.id, report)
+
+
+def _require_fresh(document: AssetDocument, report: Report) -> None:
+    for one in report.checks:
+        if one.name == FRESH and one.outcome != Outcome.PROVEN:
+            cause = "" if report.time is not None else f" ({_open_reason(report)})"
+            raise Undecided(f"the current state of {document.id} is unknown: {one.detail}{cause}")
+
+
+def _not_proven(subject: str, report: Report) -> Conflict:
+    return Conflict(f"{subject} is not proven yet: {_open_reason(report)}")
+
+
+def _open_reason(report: Report) -> str:
+    unrelated = "content", "signature", ALIAS_SIGNED
+    reasons = (one.detail for one in report.checks if one.outcome == "open" and one.name not in unrelated)
+    return next(reasons, "the registry sent no proof")

@@ -2,21 +2,29 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+
+import msgspec
 
 from polyshare import api
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.profile import Profile
-from polyshare.client.proofs.memory import Memory
+from polyshare.client.proofs.memory import Memory, SealedMemory
 from polyshare.client.proofs.successor import follow
 from polyshare.errors import NotFound, PolyshareError
+from polyshare.ledger.moves import move_address
 from polyshare.ledger.proofs.headers import Header
+from polyshare.ledger.record import trust_root
 from polyshare.ports import Log, TrustRoot, Validators
-from polyshare.verify import ProofSource, node_source
-from polyshare.verify.proof import Rewritten
+from polyshare.verify import ProofSource, node_source, prove_with
+from polyshare.verify.proof import ProvenState, Rewritten, check_block
 from polyshare.verify.versions import outcome_nodes
+
+_LAG_SECONDS = 2.0  # for a node to get the newest blocks
 
 
 def trusted(connection: Connection) -> Profile:
@@ -37,7 +45,7 @@ def proof_source(connection: Connection) -> ProofSource:
 
     def newest(document: api.AssetDocument) -> api.LedgerProof:
         try:
-            proof = prove_asset(connection, document.address)
+            proof = prove_asset(connection, document)
         except NotFound:
             _check_not_lost(connection, document, root)
             raise
@@ -52,26 +60,67 @@ def proof_source(connection: Connection) -> ProofSource:
     return ProofSource(newest)
 
 
-def prove(connection: Connection, address: str) -> api.LedgerProof:
-    """Prove the current state of a contract. Raises Mismatch if the ledger's log contradicts an earlier proof."""
+def prove(connection: Connection, address: str, move: str | None = None) -> api.LedgerProof:
+    """Prove the state of a contract, and of an alias's move. Raises Mismatch if an earlier proof contradicts it."""
+
+    def request(since: int = 0, logged: int = 0) -> api.LedgerProof:
+        query = {"pinned": since, "logged": logged, "move": move}
+        return connection.endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
+
     pinned = connection.profile.trust_root()
-    finality = pinned.finality if pinned is not None else None
-    since = finality.block if isinstance(finality, Validators) else 0
-    memory = Memory(finality.key) if isinstance(finality, Log) else None
-    query = {"pinned": since, "logged": memory.size if memory else 0}
-    proof = connection.endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
-    if memory and proof.log:
+    if pinned is None or pinned.finality is None:
+        return request()
+    if isinstance(pinned.finality, Validators):
+        return _prove_sealed(partial(request, since=pinned.finality.block), pinned)
+    memory = Memory(pinned.finality.key)
+    proof = request(logged=memory.size)
+    if proof.log:
         memory.extend(proof.log, Header(proof.block.header))
     return proof
 
 
-def prove_asset(connection: Connection, address: str) -> api.LedgerProof:
-    """A proof that also shows whether the trainings of the next versions failed, if the caller can read them."""
+def _prove_sealed(request: Callable[[], api.LedgerProof], pinned: TrustRoot) -> api.LedgerProof:
+    """A proof that is no older than the last one. The registry may have changed to a node that is a little behind."""
+
+    def attempt() -> api.LedgerProof:
+        memory, proof = SealedMemory(pinned), request()
+        try:
+            block = check_block(proof, pinned)
+        except PolyshareError:  # verification reports the problem
+            return proof
+        memory.extend(block.header)
+        return proof
+
+    with suppress(Rewritten):
+        return attempt()
+    time.sleep(_LAG_SECONDS)
+    return attempt()
+
+
+def proven_state(connection: Connection, root: TrustRoot, address: bytes) -> ProvenState:
+    """The current state of a contract. Raises as `prove` and `check_block` do."""
+    node = proof_source(connection).trusted
+    if node:
+        proof = prove_with(trusted(connection).rpc or "", root, address)
+    else:
+        proof = prove(connection, f"0x{address.hex()}")
+    return ProvenState(proof, check_block(proof, root, node).header)
+
+
+def prove_asset(connection: Connection, document: api.AssetDocument) -> api.LedgerProof:
+    """A proof of an asset and its alias.
+
+    It also shows whether the trainings of the next versions failed, if the caller can read them.
+    """
 
     def result_of(version: str) -> api.RelativeResult | None:
         return next((one.result for one in queries.lineage(connection, version).assets), None)
 
-    proof = prove(connection, address)
+    address, move = document.address, None
+    if document.alias is not None:
+        root = trusted(connection).trust_root() or trust_root(msgspec.to_builtins(document.chain))
+        move = f"0x{move_address(document.alias.move, root).hex()}"
+    proof = prove(connection, address, move)
     with suppress(PolyshareError):  # the claim `newest` stays open then
         for node in outcome_nodes(proof, bytes.fromhex(address[2:]), result_of):
             proof.nodes.append(node)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import time
 from contextlib import suppress
+from hashlib import sha256
 from pathlib import Path
 
 import msgspec
@@ -20,7 +21,9 @@ from polyshare.ports import TrustRoot
 from polyshare.verify.proof import Rewritten
 
 WAY_FORWARD = "If its operator confirms a restore from a backup, run polyshare trust accept"
+_ALIASES = "-aliases"  # in the name of a ledger's folder with a file for each alias
 _ACCEPTED = ".accepted-"  # in the name of a file that was set aside, before the time
+_unsaved: dict[Path, Seen] = {}  # containers may have no writable home: a process then remembers until it ends
 
 
 class Seen(msgspec.Struct, frozen=True):
@@ -37,17 +40,24 @@ class Remembered:
     """What was seen last, in a file."""
 
     def __init__(self, name: str) -> None:
-        folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare" / "logs"
-        self.path = folder / name
-        try:
-            self.seen = decoding.decode(self.path.read_bytes(), Seen)
-        except (OSError, ValueError, msgspec.MsgspecError):
-            self.seen = Seen()
+        self.path = _folder() / name
+        self.seen = self._read()
 
     @classmethod
     def of_audits(cls, trust_root: TrustRoot) -> Remembered:
         """The number of a ledger's records at the last audit, and the head of their hash chain."""
-        return Remembered(f"{trust_root.chain_id}-{trust_root.registry.hex()}")
+        return Remembered(_name_of(trust_root))
+
+    @classmethod
+    def of_alias(cls, trust_root: TrustRoot, reference: str) -> Remembered:
+        """The number of an alias's newest proven move, and its address."""
+        return Remembered(f"{_name_of(trust_root)}{_ALIASES}/{sha256(reference.encode()).hexdigest()}")
+
+    @classmethod
+    def of_all_aliases(cls, trust_root: TrustRoot) -> list[Remembered]:
+        folder = _name_of(trust_root) + _ALIASES
+        names = (path.name for path in (_folder() / folder).glob("*"))
+        return [Remembered(f"{folder}/{name}") for name in names if name.isalnum()]
 
     @property
     def size(self) -> int:
@@ -58,10 +68,20 @@ class Remembered:
         return bytes.fromhex(self.seen.root)
 
     def save(self, seen: Seen) -> None:
-        with suppress(OSError):  # containers may have no writable home
+        if seen == self.seen:
+            return
+        self.seen = seen
+        try:
             self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             write_private(self.path, msgspec.json.encode(seen))
-        self.seen = seen
+            _unsaved.pop(self.path, None)
+        except OSError:
+            _unsaved[self.path] = seen
+
+    def advance(self, seen: Seen) -> None:
+        """Save, unless another thread or process has seen more in the meantime."""
+        if seen.size > self._read().size:
+            self.save(seen)
 
     def set_aside(self) -> None:
         """Begin anew, and keep what was seen as a record of the rewrite. Raises OSError."""
@@ -75,6 +95,28 @@ class Remembered:
         """The times of all calls of `set_aside`, in Unix seconds."""
         kept = self.path.parent.glob(f"{self.path.name}{_ACCEPTED}*")
         return sorted(int(path.name.rpartition("-")[2]) for path in kept)
+
+    def _read(self) -> Seen:
+        if unsaved := _unsaved.get(self.path):
+            return unsaved
+        with suppress(OSError, ValueError, msgspec.MsgspecError):
+            return decoding.decode(self.path.read_bytes(), Seen)
+        return Seen()
+
+
+class SealedMemory(Remembered):
+    """The newest block of a ledger with validators. Its `size` is the block's number."""
+
+    def __init__(self, trust_root: TrustRoot) -> None:
+        super().__init__(f"{_name_of(trust_root)}-blocks")
+
+    def extend(self, header: Header) -> None:
+        """Remember a block that the validators sealed. Raises Rewritten if it shows an older state than before."""
+        state_root = header.state_root.hex()
+        if state_root != self.seen.state_root and header.is_before(self.size, self.seen.time):
+            blocks = f"block {header.number} after block {self.size}"
+            raise Rewritten(f"the registry shows an older state of its ledger than before ({blocks}), see {self.path}")
+        self.advance(Seen(header.number, time=header.time, state_root=state_root))
 
 
 class Memory(Remembered):
@@ -105,3 +147,11 @@ class Memory(Remembered):
         block = self.seen.block or header.number + 1  # earlier releases saved only the time, which then decides
         if header.is_before(block, self.seen.time):
             raise Rewritten(f"the registry shows an older state of its ledger than before, see {self.path}")
+
+
+def _folder() -> Path:
+    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare" / "logs"
+
+
+def _name_of(trust_root: TrustRoot) -> str:
+    return f"{trust_root.chain_id}-{trust_root.registry.hex()}"

@@ -54,7 +54,7 @@ def audit(client: Client, trust_root: TrustRoot, prove: Callable[[bytes], Ledger
     problems += _invented(client, set(records.values()), limit)
     if not problems:
         known.save(Seen(count, head.hex()))
-    return Audit(count, head.hex(), block.header.time, block.by, problems)
+    return Audit(count, head.hex(), block.time, block.by, problems)
 
 
 def _problems(records: dict[int, bytes], count: int, head: bytes, known: Remembered) -> Iterator[str]:

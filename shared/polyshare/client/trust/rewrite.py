@@ -49,4 +49,5 @@ def accept_rewrite(rewrite: Rewrite) -> None:
     saved["ledger"]["log"]["key"] = rewrite.log
     save_profile(path, saved)
     Memory(rewrite.log).set_aside()
-    Remembered.of_audits(rewrite.pinned).set_aside()
+    for remembered in (Remembered.of_audits(rewrite.pinned), *Remembered.of_all_aliases(rewrite.pinned)):
+        remembered.set_aside()

@@ -8,6 +8,7 @@ Only the methods for writing import `contract`, and with it web3.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from contextlib import nullcontext
 
@@ -153,11 +154,12 @@ class ChainLedger:
     def finality(self) -> Validators | Log | None:
         return self._log.trust() if self._log else prover.validators(self._rpc)
 
-    def prove(self, address: bytes, since: int = 0, logged: int = 0) -> LedgerProof:
-        proof = prover.prove(self._rpc, self._trust_root, address, since=since)
+    def prove(self, address: bytes, since: int = 0, logged: int = 0, move: bytes | None = None) -> LedgerProof:
+        now = int(time.time())  # before the block is read, so that no later block is older
+        proof = prover.prove(self._rpc, self._trust_root, address, since=since, move=move)
         if self._log is not None:
             proof.block.header = self._log.header_for(proof.block.header)
-            proof.log = self._log.prove(proof.block.header, logged)
+            proof.log = self._log.prove(proof.block.header, logged, newest_at=now)
         return proof
 
     def forward(self, request: object) -> object:

@@ -32,6 +32,7 @@ from polyshare.ports import Log
 
 _WITNESS_SECONDS = 3.0  # for its whole answer
 _SILENT_SECONDS = 10.0  # in which a witness that gave no answer is not asked again
+_RENEW_SECONDS = 10.0  # after which a proof gets newly dated signatures of the witnesses
 _LARGEST_ANSWER = 64 * 1024
 _LENGTH = 4  # bytes before each header in the file
 _SIZE = re.compile(r"\s*[0-9]{1,16}\s*")
@@ -131,10 +132,11 @@ class HeaderLog:
         with self._locked():
             write_private(self._folder / "witnesses.json", json.dumps(rows, indent=2).encode())
 
-    def prove(self, header: bytes, known: int = 0) -> LogProof:
+    def prove(self, header: bytes, known: int = 0, *, newest_at: int | None = None) -> LogProof:
         """Prove that the log has a header. If it's new, add it, sign a checkpoint and ask the witnesses to sign too.
 
-        `known` is the size of the log that the caller saw last.
+        `known` is the size of the log that the caller saw last. With `newest_at`, the proof also shows that the header
+        was still the newest at that time: the checkpoint gets dated signatures, and the log does not grow.
         """
         with self._locked():
             self._load()
@@ -142,8 +144,10 @@ class HeaderLog:
                 self._append(header)
             index = self._tree.size - 1
             checkpoint = self._checkpoint()
-            if checkpoint is None or checkpoint.checkpoint.size != self._tree.size or self._lacks_witnesses(checkpoint):
-                checkpoint = self._sign()
+            if checkpoint is None or self._needs_signatures(checkpoint, newest_at):
+                checkpoint = self._sign(checkpoint)
+            if newest_at is not None:
+                checkpoint = self._dated(checkpoint, newest_at)
             growth = self._tree.prove_growth(known) if known <= self._tree.size else []
             return LogProof(str(checkpoint), index, self._tree.prove(index), growth)
 
@@ -181,25 +185,48 @@ class HeaderLog:
         except FileNotFoundError:
             return None
 
+    def _needs_signatures(self, note: Note, now: int | None) -> bool:
+        if note.checkpoint.size != self._tree.size or self._lacks_witnesses(note):
+            return True
+        return now is not None and self._has_old_signatures(now)
+
     def _lacks_witnesses(self, note: Note) -> bool:
         return any(not note.signed_by(witness.key) for witness in self._asked())
+
+    def _has_old_signatures(self, now: int) -> bool:
+        """By the time of the checkpoint's file: a witness whose clock is late must not be asked for every proof."""
+        age = now - (self._folder / "checkpoint").stat().st_mtime
+        return abs(age) >= _RENEW_SECONDS and bool(self._asked())
 
     def _asked(self) -> list[Witness]:
         return [one for one in self.witnesses() if self._silent.get(one.url, 0.0) < time.monotonic()]
 
     def _own_note(self) -> Note:
+        key = self.key
+        text = Checkpoint(key.name, self._tree.size, self._tree.root).text
+        return Note(text, (sign(text, key, self._signature),))
+
+    def _dated(self, note: Note, now: int) -> Note:
+        return Note(note.text, (*note.signatures, sign(note.text, self.key.dating, self._signature, time=now)))
+
+    def _signature(self, message: bytes) -> bytes:
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-        key, secret = self.key, Ed25519PrivateKey.from_private_bytes(self._secret())
-        text = Checkpoint(key.name, self._tree.size, self._tree.root).text
-        return Note(text, (sign(text, key, secret.sign),))
+        return Ed25519PrivateKey.from_private_bytes(self._secret()).sign(message)
 
-    def _sign(self) -> Note:
+    def _sign(self, before: Note | None) -> Note:
+        """A witness that gives no signature now keeps the one that it gave `before`, if the log has not grown."""
         note = self._own_note()
+        signatures = list(note.signatures)
         if witnesses := self._asked():
             with ThreadPoolExecutor(len(witnesses)) as threads:
                 answers = list(threads.map(lambda witness: self._ask(witness, note), witnesses))
-            note = Note(note.text, note.signatures + tuple(one for answer in answers for one in answer.signatures))
+            signatures += [one for answer in answers for one in answer.signatures]
+        if before is not None and before.text == note.text:
+            signatures += before.signatures
+        candidates = Note(note.text, tuple(signatures))
+        cosigned = (candidates.signature_of(witness.key) for witness in self.witnesses())
+        note = Note(note.text, (*note.signatures, *filter(None, cosigned)))
         write_private(self._folder / "checkpoint", str(note).encode())
         return note
 

@@ -62,6 +62,11 @@ class VerifierKey:
         first = self.name.removesuffix(f"/since-{self.since}")
         return verifier_key(f"{first}/since-{since}" if since else first, self.key[1:])
 
+    @property
+    def dating(self) -> VerifierKey:
+        """A log's key in the form of a witness's, with which it signs the time at which a checkpoint is current."""
+        return verifier_key(self.name, self.key[1:], WITNESS)
+
     def has_signed(self, text: str, signature: bytes) -> bool:
         from cryptography.exceptions import InvalidSignature
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
@@ -132,11 +137,22 @@ class Note:
         return Checkpoint(lines[0], int(lines[1]), root)
 
     def signed_by(self, key: VerifierKey) -> bool:
+        return self.signature_of(key) is not None
+
+    def signature_of(self, key: VerifierKey) -> tuple[str, bytes] | None:
+        """The first valid signature of a key."""
         wanted = key_id(key.name, key.key)
-        return any(
-            name == key.name and signature[:4] == wanted and key.has_signed(self.text, signature[4:])
-            for name, signature in self.signatures
-        )
+        for name, signature in self.signatures:
+            if name == key.name and signature[:4] == wanted and key.has_signed(self.text, signature[4:]):
+                return name, signature
+        return None
+
+    def signed_at(self, witness: VerifierKey) -> int | None:
+        """The time in a witness's signature, in Unix seconds."""
+        found = self.signature_of(witness)
+        if found is None or witness.key[0] != WITNESS:
+            return None
+        return int.from_bytes(found[1][4:12], "big")
 
 
 def check_checkpoint(note: str, log: VerifierKey, witnesses: Sequence[VerifierKey]) -> tuple[Checkpoint, list[str]]:

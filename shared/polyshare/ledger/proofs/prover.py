@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any
 
 from polyshare.api import LedgerProof, SealedHeader
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, NotFound, Unavailable
+from polyshare.ledger import moves
 from polyshare.ledger.proofs.headers import Header, confirms, faulty, seal_keys
 from polyshare.ledger.record import (
     ATTESTATIONS,
@@ -32,13 +34,16 @@ _BATCH = 100
 _MOST_HEADERS = 99  # after a change of the validators, to confirm it
 
 
-def prove(rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0) -> LedgerProof:
+def prove(rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0, move: bytes | None = None) -> LedgerProof:
     """Prove an asset, its ancestors and its next versions, or the registry, under the newest block.
 
-    For QBFT networks, also the changes of the validators after block `since`. Raises NotFound, Unavailable.
+    For QBFT networks, also the changes of the validators after block `since`. With the address of an alias's `move`,
+    also that move and the one before it. Raises NotFound, Unavailable.
     """
     codes = _codes(rpc, trust_root, address)
     versions = _next_versions(rpc, trust_root, address) if address != trust_root.registry else {}
+    if move is not None:
+        versions |= _moves(rpc, move)
     for _ in range(_ATTEMPTS):  # the embedded chain only has the state of its newest block
         block = rpc.call("eth_getBlockByNumber", "latest", False)
         try:
@@ -124,7 +129,7 @@ def _next_versions(rpc: Rpc, trust_root: TrustRoot, address: bytes) -> dict[byte
         if not 0 < (successor := word(address, SUCCESSOR)) < 2**160:
             break
         address = successor.to_bytes(20, "big")
-        code = octets(rpc.call("eth_getCode", hexadecimal(address), "latest"))
+        code = _code(rpc, address)
         try:
             definition, _ = record_of(code)
         except Invalid:
@@ -133,6 +138,19 @@ def _next_versions(rpc: Rpc, trust_root: TrustRoot, address: bytes) -> dict[byte
         if definition != trust_root.definitions.get(Kind.MODEL) and not word(address, REVOCATION):
             break
     return codes
+
+
+def _moves(rpc: Rpc, move: bytes) -> dict[bytes, bytes]:
+    """The code of a move and of the one that it supersedes. It is empty for a move that is not on the ledger."""
+    codes = {move: _code(rpc, move)}
+    with suppress(Invalid):
+        if previous := Record.decode(moves.KIND, record_of(codes[move])[1]).supersedes:
+            codes[previous] = _code(rpc, previous)
+    return codes
+
+
+def _code(rpc: Rpc, address: bytes) -> bytes:
+    return octets(rpc.call("eth_getCode", hexadecimal(address), "latest"))
 
 
 def _more_slots(rpc: Rpc, address: bytes, block: str, *, is_asset: bool) -> list[str]:

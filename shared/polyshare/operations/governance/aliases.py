@@ -1,4 +1,4 @@
-"""Aliases: movable names for versions, such as `production`. The history of moves is kept."""
+"""Aliases: movable names for versions, such as `production`. Each move is kept, and goes on the ledger."""
 
 from __future__ import annotations
 
@@ -8,9 +8,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import Aliases, AliasMove, SetAlias
+from polyshare.api import Aliases, AliasMove, SetAlias, SignedMove
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, check_alias
@@ -19,6 +18,7 @@ from polyshare.operations import journal
 from polyshare.operations.access import find, note
 from polyshare.operations.documents import MOVE
 from polyshare.operations.governance.govern import governed
+from polyshare.operations.governance.moves import Move, lock_aliases, newest_move, seal
 from polyshare.operations.rule import readable
 from polyshare.operations.webhooks.queue import announce
 
@@ -36,7 +36,7 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
         if asset.revoked is not None or asset.state not in COMPLETE:
             state = "revoked" if asset.revoked is not None else asset.state
             raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
-        _move(connection, ports, caller, asset, body.alias, removed=False)
+        _move(connection, ports, caller, asset, body.alias, removed=False, signed=body.signed)
         return _history(connection, caller, asset, ports.clock.now())
 
 
@@ -67,7 +67,10 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
         .limit(_MOST_MOVES + 1)
     ).all()
     found = [
-        AliasMove(alias=m.alias, asset=m.asset, version=m.version, removed=m.removed, by=m.by, at=m.at) for m in moves
+        AliasMove(
+            alias=m.alias, asset=m.asset, version=m.version, removed=m.removed, by=m.by, at=m.at, address=m.address
+        )
+        for m in moves
     ]
     return Aliases(found[:_MOST_MOVES], truncated=len(found) > _MOST_MOVES)
 
@@ -75,24 +78,38 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
 def restore(connection: sa.Connection, asset: Asset, move: Mapping[str, Any]) -> None:
     """Insert an alias move from its journal entry."""
     values = {"asset": asset.id, "organisation": asset.organisation, "name": asset.name}
-    connection.execute(aliases.insert().values(**values, **{name: move[name] for name in MOVE}))
+    connection.execute(aliases.insert().values(**values, **{name: move.get(name) for name in MOVE}))
 
 
-def _move(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, alias: str, *, removed: bool) -> None:
-    lock(connection, f"alias {asset.organisation}/{asset.name}")
-    mine = sa.select(aliases).where(
-        aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, aliases.c.alias == alias
-    )
-    last = connection.execute(mine.order_by(aliases.c.at.desc()).limit(1)).first()
-    if last is not None and (last.asset, last.removed) == (asset.id, removed):
+def _move(
+    connection: sa.Connection,
+    ports: Ports,
+    caller: Caller,
+    asset: Asset,
+    alias: str,
+    *,
+    removed: bool,
+    signed: SignedMove | None = None,
+) -> None:
+    lock_aliases(connection, asset)
+    last = newest_move(connection, asset, alias)
+    if last is not None and (last.asset, last.removed) == (asset.id, removed) and _suffices(last, signed):
         return
     if removed and (last is None or last.removed or last.asset != asset.id):
         raise NotFound(f"{alias} was moved or removed in the meantime: see polyshare alias list")
     now = ports.clock.now()
     at = now if last is None else max(now, math.nextafter(last.at, math.inf))  # machines' clocks differ
     move = {"alias": alias, "removed": removed, "by": caller.subject, "at": at}
+    move |= seal(connection, ports, asset, alias, removed=removed, signed=signed)
     restore(connection, asset, move)
     detail = {"alias": alias, "version": asset.version}
     note(connection, caller, "remove alias" if removed else "set alias", asset, now, detail=detail)
     journal.append(connection, ports, asset.id, "alias", move)
     announce(connection, ports, "alias", [asset.id], {"alias": alias, "removed": removed})
+
+
+def _suffices(last: Move, signed: SignedMove | None) -> bool:
+    """Whether a request for the same version needs no move of its own. A new signature needs one."""
+    if last.state == "rejected":
+        return False
+    return signed is None or (last.sealed or {}).get("signature") == signed.signature

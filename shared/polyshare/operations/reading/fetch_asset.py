@@ -8,6 +8,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import (
+    AliasDocument,
     AskDownloadUrls,
     AssetDocument,
     Chain,
@@ -21,13 +22,14 @@ from polyshare.api import (
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import files
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Visibility
+from polyshare.domain.assets import Caller, Visibility, alias_in
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import find_content, note_reader
 from polyshare.operations.governance.attestations import attestations_of
+from polyshare.operations.governance.moves import alias_document, newest_move
 from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.reading.lineage import ancestry
 from polyshare.operations.uploads.blobs import opened_list
@@ -43,7 +45,7 @@ def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: boo
     """The document that verifies an asset. Raises as `find_content`."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
+        asset, alias = _find_with_move(connection, caller, reference, now, allow_revoked)
         listed = _files(connection, asset.id)
         family = ancestry(connection, caller, asset, now)
         attestations = attestations_of(connection, asset.id)
@@ -77,7 +79,22 @@ def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: boo
         erased=False,
         reason=asset.reason,
         attestations=attestations,
+        alias=alias,
     )
+
+
+def _find_with_move(
+    connection: sa.Connection, caller: Caller, reference: str, now: float, allow_revoked: bool
+) -> tuple[Asset, AliasDocument | None]:
+    """The referenced asset, and for an alias the move that points to it."""
+    while True:
+        asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
+        alias = alias_in(reference)
+        move = newest_move(connection, asset, alias) if alias else None
+        if move is None:
+            return asset, None
+        if move.asset == asset.id and not move.removed:  # otherwise it moved between the two queries
+            return asset, alias_document(move)
 
 
 def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) -> list[DownloadUrl]:

@@ -10,7 +10,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import ContractState, LedgerProof, Recorded, Records, TrustRootDocument
-from polyshare.catalogue.tables import assets
+from polyshare.catalogue.tables import aliases, assets
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
@@ -31,18 +31,24 @@ def trust(ports: Ports) -> TrustRootDocument:
     return decoding.convert(root, TrustRootDocument)
 
 
-def proof(ports: Ports, address: str, since: int, logged: int) -> LedgerProof:
-    """Prove an asset and its ancestors, or the registry. Raises Invalid, NotFound, Unavailable."""
-    if not re.fullmatch("0x[0-9a-fA-F]{40}", address):
+def proof(ports: Ports, address: str, since: int, logged: int, move: str = "") -> LedgerProof:
+    """Prove an asset and its ancestors, or the registry, and an alias's move. Raises Invalid, NotFound, Unavailable."""
+    return ports.ledger().prove(_address(address), since, logged, _address(move) if move else None)
+
+
+def _address(text: str) -> bytes:
+    if not re.fullmatch("0x[0-9a-fA-F]{40}", text):
         raise Invalid("a contract's address is 0x and 40 hexadecimal digits")
-    return ports.ledger().prove(bytes.fromhex(address[2:]), since, logged)
+    return bytes.fromhex(text[2:])
 
 
 def records(ports: Ports, cursor: str) -> Records:
-    """The contracts of all assets that are on the ledger, by pages in the order of their ids."""
+    """The contracts of all assets and moves that are on the ledger, by pages in the order of their ids."""
     anchored = sa.select(assets.c.id, assets.c.address).where(assets.c.anchored.is_not(None), assets.c.id > cursor)
+    moved = sa.select(aliases.c.id, aliases.c.address).where(aliases.c.id > cursor)
     with ports.catalogue.reading() as connection:
-        rows = connection.execute(anchored.order_by(assets.c.id).limit(_PAGE)).all()
+        rows = [row for query in (anchored, moved) for row in connection.execute(query.order_by("id").limit(_PAGE))]
+    rows = sorted(rows, key=lambda row: str(row.id))[:_PAGE]
     numbers = ports.ledger().numbers([uuid.UUID(row.id).bytes for row in rows])
     found = [Recorded(number, row.address) for number, row in zip(numbers, rows, strict=True) if number]
     return Records(found, rows[-1].id if len(rows) == _PAGE else None)

@@ -15,7 +15,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.tables import assets, files
+from polyshare.catalogue.tables import aliases, assets, files, writes
 from polyshare.context import Ports
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State
@@ -222,5 +222,22 @@ def _missing_records(ports: Ports) -> Iterator[Damage]:
         numbers = ports.ledger().numbers([uuid.UUID(asset).bytes for asset in page])
         known += sum(0 < number <= count for number in numbers)
         last = page[-1]
+    for move, number in _numbered_moves(ports):
+        known += 0 < number <= count
+        if move.state == "done" and not number:
+            yield Damage(move.sealed["reference"], f"the ledger lacks its move {move.sealed['number']}")
     if known < count:
         yield Damage("the ledger", f"{count - known} of its {count} records belong to no known asset")
+
+
+def _numbered_moves(ports: Ports) -> Iterator[tuple[sa.Row[Any], int]]:
+    """The moves of aliases, each with its number on the ledger, or 0."""
+    moves = sa.select(aliases.c.id, aliases.c.sealed, writes.c.state).join(writes, writes.c.asset == aliases.c.id)
+    last = ""
+    while True:
+        with ports.catalogue.reading() as connection:
+            page = connection.execute(moves.where(aliases.c.id > last).order_by(aliases.c.id).limit(_PAGE)).all()
+        if not page:
+            return
+        yield from zip(page, ports.ledger().numbers([uuid.UUID(move.id).bytes for move in page]), strict=True)
+        last = page[-1].id

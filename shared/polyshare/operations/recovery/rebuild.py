@@ -28,7 +28,7 @@ from polyshare.ledger.record import COMPLETED, FAILED, result_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
 from polyshare.operations.documents import PERMANENT
-from polyshare.operations.governance import aliases, attestations
+from polyshare.operations.governance import aliases, attestations, moves
 from polyshare.operations.governance.following import restore_visibilities
 from polyshare.operations.governance.recall import REGISTRY, forget, queue_revocation
 from polyshare.operations.jobs.results import queue_result
@@ -76,6 +76,7 @@ def rebuild_from(ports: Ports, entries: Iterable[tuple[dict[str, Any], list[dict
         requeued += again
     with ports.catalogue.transaction() as connection:
         restore_visibilities(connection)
+    requeued += moves.restore_chains(ports)
     _translate_again(ports)
     return Rebuilt(count, anchored, requeued, rerun)
 
@@ -253,6 +254,8 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
             note(connection, REGISTRY, "visibility", row, change["at"], detail=detail)  # the inbox looks for it
         case "alias":
             aliases.restore(connection, row, change)
+        case moves.RECORDED:
+            moves.restore_record(connection, row, change)
         case "attest":
             attestations.restore(connection, asset, change["attestation"])
         case "revoke":

@@ -29,6 +29,7 @@ from polyshare.domain.job import RunnerState, RunState
 from polyshare.domain.saved import STOPPING
 from polyshare.errors import PolyshareError
 from polyshare.operations.governance.erasure import finish_erasing
+from polyshare.operations.governance.moves import UNRECORDED, record_earlier_moves
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
 from polyshare.operations.inbox import drops, status
 from polyshare.operations.jobs.attempts import ATTEMPTS, start
@@ -58,6 +59,7 @@ def sweep(ports: Ports) -> None:
         _finish_jobs,
         _start_waiting,
         _recover_jobs,
+        _record_aliases,
         _anchor_pending,
         _report_drops,
         _look_in_inbox,
@@ -177,6 +179,10 @@ def _may_report(job: sa.Row[tuple[object, ...]], state: RunnerState | None, now:
     if state.state is RunState.RUNNING:
         return is_in_time or not is_silent
     return not is_silent  # its report may be on its way
+
+
+def _record_aliases(ports: Ports) -> None:
+    _each(ports, _rows(ports, UNRECORDED, tables.aliases.c.asset), lambda row: record_earlier_moves(ports, row.asset))
 
 
 def _anchor_pending(ports: Ports) -> None:

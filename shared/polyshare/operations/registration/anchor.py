@@ -18,7 +18,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
-from polyshare.catalogue.tables import assets, stages, transactions, writes
+from polyshare.catalogue.tables import MOVE_ENTRY, assets, stages, transactions, writes
 from polyshare.context import Ports
 from polyshare.errors import Unavailable
 from polyshare.ledger.chain.gas import TRANSACTION, gas_of
@@ -165,7 +165,7 @@ class _Signer:
             if accepted:
                 connection.execute(_MARK_DONE, [{"which": write.row} for write in accepted])
             for action, (column, stage, event) in _DONE.items():
-                done = [write for write in accepted if write.action == action]
+                done = [write for write in accepted if write.action == action and MOVE_ENTRY not in write.entry]
                 if not done:
                     continue
                 connection.execute(
@@ -338,6 +338,8 @@ def _ready(connection: sa.Connection, page: int = _PAGE) -> Iterator[Write]:
     """Pending writes whose prerequisites are anchored, oldest first. `page` is the size of the first query."""
     for found, needed in _pending(connection, page):
         anchored = _among(connection, assets.c.id, needed, assets.c.anchored.is_not(None))
+        moves = [write.after[0] for write in found if MOVE_ENTRY in write.entry and write.after]
+        anchored |= _among(connection, writes.c.asset, moves, writes.c.state == "done")
         yield from (write for write in found if _prerequisites(write) <= anchored)
 
 

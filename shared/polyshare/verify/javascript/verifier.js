@@ -21,6 +21,7 @@ const MAX_VERSIONS = 100
 const FAILED = 2 // a job's outcome
 const SOURCES = 'sources not revoked'
 const DECLARED = ' (declared at import, not proven)'
+const LATEST_TIME = 1e11 // Unix seconds
 const DEEPEST = 8 // nested lists in RLP
 
 class Refuted extends Error {}
@@ -69,6 +70,7 @@ export function verify(given, trust, files, listing = null, { partial = false, a
     if (document.kind !== 'translation' && (trust.signers || sealedSignature(document))) {
       step('signature', () => checkSignature(document, trust.signers ?? {}))
     }
+    if (document.alias) aside('alias', () => checkMove(document, trust.signers ?? {}, add))
     const isPinned = step('contract', () => checkContract(document, record, trust))
     if (isPinned && step('block', () => (block = checkBlock(document.proof, trust)).by)) {
       const state = provenState(document.proof, block.header)
@@ -79,10 +81,12 @@ export function verify(given, trust, files, listing = null, { partial = false, a
         aside(SOURCES, () => checkSources(ancestors, allowRevoked))
         aside('newest', () => checkNewest(document, trust, state))
         aside('reproduced', () => checkAttestations(document, trust.signers ?? {}, state))
+        const isForged = checks.some(({ name }) => name === 'alias')
+        if (document.alias && !isForged) aside('alias', () => checkAlias(document.alias.move, trust, state))
       }
     }
   }
-  const time = block && new Date(block.header.time * 1000).toISOString().slice(0, 16).replace('T', ' ') + ' UTC'
+  const time = block && new Date(block.time * 1000).toISOString().slice(0, 16).replace('T', ' ') + ' UTC'
   const claims = claimsOf(document, checks, time, ancestors)
   const verdict = verdictOf(checks)
   const isRefuted = (name) => checks.some((check) => check.name === name && check.outcome === 'refuted')
@@ -173,7 +177,7 @@ function claimsOf(document, checks, time, ancestors) {
     claims.push(verdict === 'agrees' ? found : unproven(found))
   }
   if (detail('signature')) claims.push(claim('signed', ['record', 'signature'], detail('signature')))
-  const since = checks.filter(({ name }) => [SOURCES, 'newest', 'reproduced'].includes(name))
+  const since = [SOURCES, 'newest', 'reproduced', 'alias', 'alias signed'].flatMap((name) => checks.filter((check) => check.name === name))
   return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since]
 }
 
@@ -311,10 +315,17 @@ function checkSignature(document, signers) {
   const metadata = Object.fromEntries(Object.entries(values).filter(([field]) => !added.includes(field)))
   const root = request ? trainingRoot(request.request) : content.root
   const key = signerOf(values.signature, utf8(canonical({ kind, organisation, name, metadata, content: root })))
+  const [outcome, signer] = describeSigner(key, signers)
+  if (outcome === 'open') throw new Open(signer)
+  return signer
+}
+
+/** Whether a trust root with these signers accepts a key, as an outcome, and who signed with it. */
+function describeSigner(key, signers) {
   const fingerprint = `SHA256:${btoa(String.fromCharCode(...sha256(key))).replace(/=+$/, '')}`
   const known = Object.keys(signers).find((one) => equal(keyOf(signers[one]), key))
-  if (!known && Object.keys(signers).length) throw new Open(`by the SSH key ${fingerprint}, which you don't know`)
-  return `by ${known ? `${known}, with` : 'the holder of'} the SSH key ${fingerprint}`
+  if (!known && Object.keys(signers).length) return ['open', `by the SSH key ${fingerprint}, which you don't know`]
+  return ['proven', `by ${known ? `${known}, with` : 'the holder of'} the SSH key ${fingerprint}`]
 }
 
 const trainingRoot = ({ environment = null, inputs = null, parameters = null, program = null, source = null }) =>
@@ -521,6 +532,43 @@ function isUsable({ code, result, revocation }, trust, state) {
   return values ? !equal(values.slice(32, 64), word(FAILED)) : null
 }
 
+/** The checks of an alias's move that need no ledger. See polyshare.verify.aliases. */
+function checkMove({ alias: { move }, organisation, name, address }, signers, add) {
+  const isOwn = move.reference.split('@')[0] === `${organisation}/${name}` && move.asset === address.toLowerCase()
+  demand(isOwn, 'its move of an alias is about another asset')
+  if (typeof move.signature === 'string') {
+    add('alias signed', ...describeSigner(signerOf(move.signature, moveStatement(move)), signers), false)
+  } else if (Object.keys(signers).length) {
+    add('alias signed', 'open', 'nobody signed the move', false)
+  }
+}
+
+/** Whether a move is on the ledger, and no later one supersedes it. */
+function checkAlias(move, trust, state) {
+  const { reference, number, previous } = move
+  const named = `move ${number} of ${reference}`
+  const address = addressOf(moveRecord(move), trust)
+  const successor = (one) => state.read(one, SUCCESSOR).slice(12)
+  try {
+    if (!state.asset(address).code.length) return ['open', `${named} is not on the ledger yet`]
+    if (previous && !equal(successor(bytes(previous, 20)), address)) return ['refuted', `${named} is not the move that followed the one before it`]
+    if (successor(address).some(Boolean)) return ['refuted', `${reference} has moved on since it pointed to this version (move ${number})`]
+  } catch {
+    return ['open', `the proof doesn't show ${named}`]
+  }
+  return ['proven', `${reference} points to this version (move ${number}); no later move exists`]
+}
+
+const moveStatement = ({ reference, asset, previous, salt }) => utf8(canonical({ schema: 'polyshare/alias/1', reference, asset, previous, salt }))
+
+/** See polyshare.ledger.moves. */
+function moveRecord(move) {
+  const digest = sha256(moveStatement(move))
+  const sealed = sha256(utf8(canonical({ statement: hex(digest), number: move.number, signature: move.signature ?? null })))
+  const links = move.previous ? concat(Uint8Array.of(0x80), bytes(move.previous, 20)) : Uint8Array.of(0)
+  return decodeRecord('dataset', concat(Uint8Array.of(1), digest.slice(0, 16), sealed, new Uint8Array(32), links))
+}
+
 /** Who repeated the training with the same result, and who with another. See polyshare.verify.attestations. */
 function checkAttestations(document, signers, state) {
   const address = bytes(document.address, 20)
@@ -676,8 +724,8 @@ function readTrie(nodes, root, key) {
 function checkBlock(proof, trust) {
   if (!proof) throw new Open('the document has no proof')
   const header = readHeader(base64(proof.block.header))
-  if (trust.validators) return { header, by: checkSeals(proof, header, trust.validators) }
-  if (trust.log) return { header, by: checkLog(proof.log, header, trust.log) }
+  if (trust.validators) return { header, by: checkSeals(proof, header, trust.validators), time: header.time }
+  if (trust.log) return { header, ...checkLog(proof.log, header, trust.log) }
   throw new Open('the trust root names nobody who vouches for blocks')
 }
 
@@ -762,15 +810,31 @@ function checkLog(proof, header, pinned) {
   demand(/^(0|[1-9][0-9]{0,15})$/.test(size ?? ''), 'this is not the checkpoint of a log')
   const trusted = readKey(pinned.key)
   const log = signingLog(origin, trusted)
-  demand(origin === log.name && isSigned(body, signatures, log), `the checkpoint is not signed by the log ${log.name}`)
+  demand(origin === log.name && signatureOf(body, signatures, log), `the checkpoint is not signed by the log ${log.name}`)
   checkLeaf(header.encoded, proof.index, Number(size), proof.hashes.map((one) => base64(one)), base64(root))
   if (since(log.name) > since(trusted.name)) throw new Open('the proof is of a log that replaced the one in your trust root')
   const witnesses = new Map((pinned.witnesses ?? []).map((key) => [hex(readKey(key).key), readKey(key)]))
-  const count = [...witnesses.values()].filter((witness) => isSigned(body, signatures, witness)).length
+  const count = [...witnesses.values()].filter((witness) => signatureOf(body, signatures, witness)).length
   if (count < (pinned.quorum ?? 0)) throw new Open(`${pinned.quorum} witnesses must have signed the checkpoint, but only ${count} did`)
   const others = count ? `and ${count} of ${pinned.witnesses.length} witnesses` : 'alone'
   const replaced = since(log.name) < since(trusted.name) ? ', in a log that was replaced since' : ''
-  return `the operator's key ${others}${replaced}`
+  const daters = pinned.quorum ? [...witnesses.values()] : [datingKey(log)]
+  const signed = signedAt(body, signatures, daters, pinned.quorum || 1) ?? header.time
+  const isNewest = proof.index === Number(size) - 1
+  return { by: `the operator's key ${others}${replaced}`, time: isNewest ? signed : Math.min(signed, header.time) }
+}
+
+/** A log's key in the form of a witness's, with which the log signs the time at which a checkpoint is current. */
+function datingKey({ name, key: logKey }) {
+  const key = concat(Uint8Array.of(4), logKey.slice(1))
+  return { name, id: keyId(name, key), key }
+}
+
+/** The latest time that the signatures of `needed` witnesses reach; null if too few signed. */
+function signedAt(body, signatures, witnesses, needed) {
+  const found = witnesses.filter(({ key }) => key[0] === 4).map((witness) => signatureOf(body, signatures, witness))
+  const times = found.filter(Boolean).map(({ signature }) => parseInt(hex(signature.slice(4, 12)), 16))
+  return times.length < needed ? null : Math.min(times.sort((a, b) => b - a)[needed - 1], LATEST_TIME)
 }
 
 // A log that has lost entries is replaced by one with the same key, whose name ends in the time at which it began.
@@ -794,8 +858,8 @@ function readKey(line) {
   return { name, id: digest, key }
 }
 
-function isSigned(body, signatures, { name, id, key }) {
-  return signatures.some(({ name: signer, signature }) => {
+function signatureOf(body, signatures, { name, id, key }) {
+  return signatures.find(({ name: signer, signature }) => {
     if (signer !== name || !equal(signature.slice(0, 4), id)) return false
     let [signed, rest] = [body, signature.slice(4)]
     if (key[0] === 4) {

@@ -62,7 +62,7 @@ class _Loadable:
 
     def __init__(self, client: Client, reference: str) -> None:
         self._client, self._reference = client, reference
-        self._open(client.document(reference))
+        self._open(client.checked_document(reference))
         if _MLMODEL not in self.sizes and not self._onnx and self._document.kind in ("model", "imported_model"):
             self._open_translation(self._document)
         if self._onnx:

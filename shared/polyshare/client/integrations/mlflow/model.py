@@ -19,7 +19,7 @@ from polyshare.api import AssetDocument, Listed
 from polyshare.client import Client
 from polyshare.client.integrations.mlflow import names
 from polyshare.client.origins.mlflow_metadata import DELETED, MODEL, RUN, RUN_LINK, fields_of, read_model, tags_of
-from polyshare.domain.assets import COMPLETE
+from polyshare.domain.assets import COMPLETE, alias_in
 from polyshare.domain.foreign_aliases import from_alias
 from polyshare.errors import NotFound
 
@@ -69,6 +69,9 @@ class Model:
         found = {stage: self.aliases.get(self.stage_alias(stage)) for stage in STAGES}
         found["None"] = next((number for number in usable if self.stage_of(number) == "None"), None)
         if stages:  # a revoked version stays in its stage, so that loading it gives the reason
+            for stage in stages:
+                if stage != "None" and found[stage]:
+                    found[stage] = self._document(self.stage_alias(stage)).version
             numbers = {found[stage] for stage in stages}
         else:
             numbers = {number for number in found.values() if number in usable} or {self.versions[0].version}
@@ -76,7 +79,14 @@ class Model:
 
     def version(self, which: int | str, name: str | None = None) -> Any:
         """The ModelVersion with a number or an alias. Raises NotFound."""
-        return self.entity(self.client.document(f"{self.name}@{which}"), name)
+        return self.entity(self._document(which), name)
+
+    def _document(self, which: int | str) -> AssetDocument:
+        """MLflow loads a model by the number that an alias has here, so this is the place to prove the alias."""
+        reference = f"{self.name}@{which}"
+        if alias_in(reference):
+            return self.client.checked_document(reference, proven=False)
+        return self.client.document(reference)
 
     def entity(self, document: AssetDocument, name: str | None = None) -> Any:
         fields = fields_of(document)

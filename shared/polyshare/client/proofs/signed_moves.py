@@ -1,0 +1,40 @@
+"""Moves an alias with a signature, which covers the alias, the version and the move before."""
+
+from __future__ import annotations
+
+import secrets
+from pathlib import Path
+
+from polyshare import api
+from polyshare.client.auth.signing import sign
+from polyshare.client.connection import Connection
+from polyshare.client.endpoint import segment
+from polyshare.client.proofs.documents import checked_document
+from polyshare.domain.assets import check_alias
+from polyshare.errors import Conflict, Invalid
+from polyshare.ledger.moves import statement
+
+
+def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path) -> api.Aliases:
+    """The version is verified first, so that the registry can't have another one signed."""
+    check_alias(alias)
+    document = checked_document(connection, ref)
+    if document.name is None:
+        raise Invalid(f"{ref} has no name, so its versions can't have aliases")
+    reference, path = f"{document.organisation}/{document.name}@{alias}", segment(document.id)
+
+    def send(previous: str | None) -> api.Aliases:
+        salt = secrets.token_hex(32)
+        signature = sign(key, statement(reference, document.address.lower(), previous, salt))
+        body = api.SetAlias(alias=alias, signed=api.SignedMove(previous=previous, salt=salt, signature=signature))
+        return connection.endpoint.call("POST", "govern", f"{path}/alias", api.Aliases, body)
+
+    history = connection.endpoint.call("GET", "govern", f"{path}/aliases", api.Aliases)
+    addresses = (move.address for move in history.moves if move.alias == alias and move.address)
+    try:
+        return send(next(addresses, None))
+    except Conflict as error:
+        previous = error.fields.get("previous")
+        if not isinstance(previous, str):
+            raise
+    return send(previous)  # the alias moved meanwhile, or points to a version that the caller can't read

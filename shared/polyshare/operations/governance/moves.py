@@ -1,0 +1,186 @@
+"""The records of aliases' moves: each supersedes the one before, so that they form one chain on the ledger."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from polyshare import events
+from polyshare.api import AliasDocument, SealedMove, SignedMove
+from polyshare.catalogue import outbox
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.locks import lock, lock_asset
+from polyshare.catalogue.tables import MOVE_ENTRY, aliases, assets, writes
+from polyshare.context import Ports
+from polyshare.domain import decoding
+from polyshare.errors import Conflict, Invalid, Mismatch
+from polyshare.ledger.moves import KIND, move_address, move_record, statement_of
+from polyshare.ledger.record import trust_root
+from polyshare.operations import journal
+from polyshare.verify.signature import signing_key
+
+RECORDED = "alias record"  # a change in the journal: the record of a move that an earlier release made
+
+Move = sa.Row[Any]
+
+_KEY = aliases.c.organisation, aliases.c.name, aliases.c.alias
+_others = aliases.alias()
+_SAME_ALIAS = [_others.c[column.name] == column for column in _KEY]
+_WITH_STATE = sa.select(aliases, writes.c.state).outerjoin(writes, writes.c.asset == aliases.c.id)
+# Moves of earlier releases that still count. A removal needs a record only to end a chain.
+UNRECORDED = (
+    sa.select(aliases.c.asset)
+    .distinct()
+    .join(assets, assets.c.id == aliases.c.asset)
+    .where(
+        aliases.c.id.is_(None),
+        assets.c.erased.is_(None),
+        ~sa.exists().where(*_SAME_ALIAS, _others.c.at > aliases.c.at),
+        ~aliases.c.removed | sa.exists().where(*_SAME_ALIAS, _others.c.id.is_not(None)),
+    )
+)
+
+
+def lock_aliases(connection: sa.Connection, asset: Asset) -> None:
+    """Lock all aliases of an asset's name. Lock the asset first."""
+    lock(connection, f"alias {asset.organisation}/{asset.name}")
+
+
+def newest_move(connection: sa.Connection, asset: Asset, alias: str) -> Move | None:
+    """The newest move of an alias of the asset's name, with the `state` of its write."""
+    return connection.execute(_newest(asset, alias)).first()
+
+
+def alias_document(move: Move) -> AliasDocument | None:
+    """None until a move of an earlier release has its record."""
+    if move.sealed is None:
+        return None
+    return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == "done")
+
+
+def seal(
+    connection: sa.Connection,
+    ports: Ports,
+    asset: Asset,
+    alias: str,
+    *,
+    removed: bool,
+    signed: SignedMove | None = None,
+) -> dict[str, Any]:
+    """Queue the record of an alias's next move, and return its columns of `aliases`.
+
+    Raises Conflict if the signature is for another place in the chain, Invalid if it is wrong.
+    """
+    last = connection.execute(_newest(asset, alias).where(writes.c.state != "rejected")).first()
+    move = SealedMove(
+        reference=f"{asset.organisation}/{asset.name}@{alias}",
+        asset=None if removed else asset.on_ledger[1],
+        number=last.sealed["number"] + 1 if last else 1,
+        previous=last.address if last else None,
+        salt=signed.salt if signed else ports.random.bytes(32).hex(),
+        signature=signed.signature if signed else None,
+    )
+    if signed is not None:
+        _check_signature(move, signed)
+    columns = {
+        "id": str(uuid.UUID(bytes=move_record(move).id)),
+        "address": "0x" + move_address(move, trust_root(ports.settings.trust_root)).hex(),
+        "sealed": msgspec.to_builtins(move),
+    }
+    _queue(connection, ports, move, last, "pending")
+    outbox.append(connection, events.ASSET_REGISTERED, subject=asset.id, ports=ports)
+    return columns
+
+
+def record_earlier_moves(ports: Ports, asset_id: str) -> None:
+    """Give their records to the aliases that an earlier release pointed to an asset."""
+    with ports.catalogue.transaction() as connection:
+        asset = lock_asset(connection, asset_id)
+        assert asset is not None
+        lock_aliases(connection, asset)
+        mine = UNRECORDED.add_columns(aliases.c.alias, aliases.c.removed, aliases.c.at)
+        for move in connection.execute(mine.where(aliases.c.asset == asset_id)).all():
+            columns = seal(connection, ports, asset, move.alias, removed=move.removed)
+            change = {"alias": move.alias, "at": move.at, "columns": columns}
+            restore_record(connection, asset, change)
+            journal.append(connection, ports, asset_id, RECORDED, change)
+
+
+def restore_record(connection: sa.Connection, asset: Asset, change: Mapping[str, Any]) -> None:
+    """Apply a change `RECORDED`."""
+    same = aliases.c.asset == asset.id, aliases.c.alias == change["alias"], aliases.c.at == change["at"]
+    connection.execute(aliases.update().where(*same).values(change["columns"]))
+
+
+def restore_chains(ports: Ports) -> int:
+    """After a rebuild, restore the writes of all moves. Returns the number of those that the ledger lacks."""
+    recorded = sa.select(aliases).where(aliases.c.id.is_not(None))
+    with ports.catalogue.reading() as connection:
+        keys = connection.execute(recorded.with_only_columns(*_KEY).distinct()).all()
+    queued = 0
+    for key in keys:
+        with ports.catalogue.reading() as connection:
+            moves = connection.execute(recorded.where(sa.tuple_(*_KEY) == sa.tuple_(*key))).all()
+        anchored = {move.id for move in moves if ports.ledger().asset(bytes.fromhex(move.address[2:])).code}
+        chain = _chain(moves, anchored)
+        with ports.catalogue.transaction() as connection:
+            for previous, move in zip([None, *chain], chain, strict=False):
+                state = "done" if move.id in anchored else "pending"
+                _queue(connection, ports, decoding.convert(move.sealed, SealedMove), previous, state)
+                queued += move.id not in anchored
+            for row in {move.row for move in moves} - {move.row for move in chain}:
+                connection.execute(
+                    aliases.update().where(aliases.c.row == row).values(id=None, address=None, sealed=None)
+                )
+    return queued
+
+
+def _chain(moves: Sequence[Move], anchored: set[str]) -> list[Move]:
+    """The moves that follow each other, oldest first.
+
+    The journal can also have a move whose commit failed. Another one then took its place, and must keep it.
+    """
+    following: dict[str | None, list[Move]] = {}
+    for move in moves:
+        following.setdefault(move.sealed["previous"], []).append(move)
+    chain: list[Move] = []
+    address = None
+    while candidates := following.get(address):
+        chain.append(max(candidates, key=lambda move: (move.id in anchored, move.address in following, move.at)))
+        address = chain[-1].address
+    return chain
+
+
+def _newest(asset: Asset, alias: str) -> sa.Select[Any]:
+    mine = aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, aliases.c.alias == alias
+    return _WITH_STATE.where(*mine).order_by(aliases.c.at.desc()).limit(1)
+
+
+def _check_signature(move: SealedMove, signed: SignedMove) -> None:
+    if signed.previous != move.previous:
+        raise Conflict(
+            f"the signature doesn't follow the newest move of {move.reference}: sign again", previous=move.previous
+        )
+    try:
+        signing_key(signed.signature, statement_of(move))
+    except Mismatch as error:
+        raise Invalid(f"the signature is not that of this move of {move.reference}") from error
+
+
+def _queue(connection: sa.Connection, ports: Ports, move: SealedMove, previous: Move | None, state: str) -> None:
+    """The previous move must be on the ledger first: otherwise its contract never learns of its successor."""
+    record = move_record(move)
+    connection.execute(
+        writes.insert().values(
+            asset=str(uuid.UUID(bytes=record.id)),
+            action="register",
+            entry={"id": record.id.hex(), "kind": KIND, "record": record.encode().hex(), MOVE_ENTRY: True},
+            after=[previous.id] if previous else [],
+            state=state,
+            created=ports.clock.now(),
+        )
+    )
