@@ -106,7 +106,7 @@ generate: setup-dev contracts  ## write all derived files: references, OpenAPI, 
 	$(BIN)/python -m tools.generate
 
 images: setup  ## the images of the functions, each built twice: the digests must be the same (see infra/images/build.sh)
-	@for image in functions page ledger; do \
+	@for image in functions page ledger serve; do \
 	  first=$$(infra/images/build.sh $$image) && again=$$(infra/images/build.sh $$image) || exit 1; \
 	  test "$$first" = "$$again" || { echo "$$image is not the same twice: $$first, $$again"; exit 1; }; echo "$$image $$again"; done
 
@@ -128,10 +128,12 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --no-deps --group data -o requirements/data.txt
 	$(LOCK) --group original -o requirements/original.txt
 	$(LOCK) --only-binary :none: --group formats -o requirements/formats.txt
+	$(LOCK) --group inference -o requirements/inference.txt
 	$(LOCK) --group datasets -o requirements/datasets.txt
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster -o requirements/functions.txt
 	$(LOCK) -c requirements/functions.txt pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra tables -o requirements/page.txt
+	$(LOCK) -c requirements/dev.txt pyproject.toml --extra predict --extra telemetry -o requirements/serve.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
 	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS) $(CI_PYTHON)
 

@@ -50,7 +50,7 @@ jobs:
         run: podman login --username "$USER_NAME" --password-stdin "${REGISTRY%%/*}" <<< "$TOKEN"
       - name: Functions
         run: |
-          for image in functions page ledger; do
+          for image in functions page ledger serve; do
             infra/images/build.sh "$image" "$REGISTRY/$image:${GITHUB_REF_NAME#v}"
           done
       - name: Job environments

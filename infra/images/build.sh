@@ -5,6 +5,7 @@
 #   build.sh functions registry.example.org/polyshare/functions:1
 #   build.sh page registry.example.org/polyshare/page:1
 #   build.sh ledger registry.example.org/polyshare/ledger:1
+#   build.sh serve registry.example.org/polyshare/serve:1
 #   build.sh uv:sklearn registry.example.org/polyshare/env-    # a prefix: the name and the environment's digest follow
 #
 # The same sources and the same BASE give the same digest. Variables:
@@ -12,10 +13,10 @@
 #   ENGINE      podman, buildah or docker [the first one installed]; may include global options
 #   BUILD_ARGS  further options for the engine's build, PUSH_ARGS for its push
 set -euo pipefail
-image=${1:?which image: functions, page, ledger or an environment such as uv:sklearn} name=${2:-}
+image=${1:?which image: functions, page, ledger, serve or an environment such as uv:sklearn} name=${2:-}
 cd "$(dirname "$0")/../.."
 export SOURCE_DATE_EPOCH=0 PATH=$PWD/.venv/bin:$PATH
-[[ $image =~ ^(functions|page|ledger|uv:.+)$ ]] || { echo "the images are functions, page, ledger and uv:<name>" >&2; exit 64; }
+[[ $image =~ ^(functions|page|ledger|serve|uv:.+)$ ]] || { echo "the images are functions, page, ledger, serve and uv:<name>" >&2; exit 64; }
 [ -x .venv/bin/uv ] || { echo "run make setup first" >&2; exit 1; }
 engine=${ENGINE:-$(basename "$(command -v podman || command -v buildah || command -v docker)")}
 [ -n "$engine" ] || { echo "install podman, buildah or docker" >&2; exit 1; }
@@ -49,7 +50,7 @@ if [ $target = functions ]; then
   rm -rf "$context/app/kubernetes/aio"  # the asynchronous client, as large as the one in use
   rm -rf "$context"/app/pyarrow/*flight*  # Arrow's network protocol
   # Remove botocore's data for unused AWS services, which saves 27 MB.
-  find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
+  [ "$image" = serve ] || find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
 fi
 [[ $image != functions && $image != page ]] || python -m polyshare.web.pages.runtime "$context" >/dev/null
 # Remove files that differ between machines.

@@ -1,8 +1,10 @@
 """polyshare: a registry of machine-learning datasets and models that anyone can verify without trusting the server.
 
-`Client` is the SDK. Everything it raises on purpose is a `PolyshareError`; its subclasses are here too.
+`Client` is the SDK, and `load` returns a verified model that predicts.
+Everything they raise on purpose is a `PolyshareError`; its subclasses are here too.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from polyshare.errors import (
@@ -23,6 +25,7 @@ from polyshare.errors import (
 if TYPE_CHECKING:
     from polyshare.client import Client
     from polyshare.client.asynchronous import AsyncClient
+    from polyshare.client.serving.model import Model, load
 
 __all__ = [
     "AsyncClient",
@@ -33,23 +36,25 @@ __all__ = [
     "Invalid",
     "Mismatch",
     "Misconfigured",
+    "Model",
     "NotFound",
     "PolyshareError",
     "TooLarge",
     "Unauthenticated",
     "Unavailable",
     "Undecided",
+    "load",
 ]
+_MODULES = {
+    "Client": "client",
+    "AsyncClient": "client.asynchronous",
+    "Model": "client.serving.model",
+    "load": "client.serving.model",
+}
 
 
 def __getattr__(name: str) -> object:
     """Import the clients lazily, so that functions start faster."""
-    if name == "Client":
-        from polyshare.client import Client
-
-        return Client
-    if name == "AsyncClient":
-        from polyshare.client.asynchronous import AsyncClient
-
-        return AsyncClient
-    raise AttributeError(f"module 'polyshare' has no attribute {name!r}")
+    if name not in _MODULES:
+        raise AttributeError(f"module 'polyshare' has no attribute {name!r}")
+    return getattr(import_module(f"polyshare.{_MODULES[name]}"), name)

@@ -72,6 +72,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         ),
         "trust": ("cli.use.trust:trust", "choose the ledger and the keys that verify trusts"),
         "run": ("cli.use.hardware:run", "run an ONNX model, and show which hardware ran each node"),
+        "serve": ("cli.use.serve:serve", "answer predictions over HTTP, following an alias"),
         "conform": (
             "cli.use.hardware:conform",
             "check that a translation gives its certified answers on this hardware",
@@ -189,6 +190,8 @@ def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
         extra = _EXTRA_OF_PACKAGE[error.name]
     elif "--cluster" in arguments:
         extra = "cluster"
+    elif command in ("run", "serve"):
+        extra = "predict"
     elif command == "ledger":
         extra = "ledger"
     else:

@@ -80,6 +80,8 @@ class AsyncClient:
     metrics = _awaitable(Client.metrics)
     document = _awaitable(Client.document)
     translation = _awaitable(Client.translation)
+    load = _awaitable(Client.load)
+    predict = _awaitable(Client.predict)
     certificate = _awaitable(Client.certificate)
     contract = _awaitable(Client.contract)
     chain = _awaitable(Client.chain)

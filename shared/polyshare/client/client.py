@@ -26,18 +26,20 @@ from polyshare.client.notebook import default_progress
 from polyshare.client.paging import entries
 from polyshare.client.profile import Profile
 from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Kind, Visibility
+from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
 from polyshare.domain.training_log import read_metrics
-from polyshare.errors import Conflict, Mismatch
+from polyshare.errors import Conflict
 from polyshare.settings import function_url
 
 if TYPE_CHECKING:
     from polyshare.client.files.fetch import Fetched
     from polyshare.client.files.reader import File
     from polyshare.client.local.trial import Trial
+    from polyshare.client.serving.model import Model
     from polyshare.domain.changes import Changes
     from polyshare.domain.listing import Listed, Listing
+    from polyshare.inference import Answers
     from polyshare.translation.certificate import Certificate
     from polyshare.verify import ProofSource, Report
 
@@ -601,17 +603,47 @@ class Client:
 
     def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:
         """The newest ONNX translation of a model. Raises Mismatch if the registry names that of another model."""
-        from polyshare.ledger.record import Record
+        from polyshare.client import reading
 
-        model = self.checked_document(ref)
-        newest = self.status(model.id).translation
-        if newest is None:
-            return None
-        document = self.checked_document(newest)
-        record = Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record))
-        if bytes.fromhex(model.address[2:]) != record.parents[0]:
-            raise Mismatch(f"the registry's translation of {model.id} was made from another model")
-        return document
+        return reading.translation_of(self._connection, ref)
+
+    def load(
+        self,
+        model: str | PathLike[str],
+        *,
+        provider: str = "cpu",
+        options: Mapping[str, str] | None = None,
+        allow_cpu: bool = False,
+        threads: int | None = None,
+        max_age: float | None = None,
+        allow_revoked: bool = False,
+    ) -> Model:
+        """Fetch a model's ONNX translation, verify it, and load it in this process. Needs the extra `predict`.
+
+        Raises Conflict if the model is revoked or has no translation, and Mismatch or Undecided if it is not verified.
+
+        Args:
+            model: A reference, or a folder from `polyshare fetch --onnx`, which needs no network.
+            provider: `cpu`, `openvino`, `cuda` or `migraphx`. The installed ONNX Runtime must have it.
+            options: The provider's options, such as `{"device_id": "1"}`.
+            allow_cpu: Run nodes that the provider does not support on the CPU.
+            threads: For one prediction. Default: one for each core.
+            allow_revoked: Accept revoked sources, but no revoked model.
+        """
+        from polyshare.client.serving.copies import Policy
+        from polyshare.client.serving.model import Hardware, load_from
+
+        hardware = Hardware(provider, options or {}, allow_cpu, threads)
+        return load_from(self._connection, model, Policy(max_age, allow_revoked), hardware)
+
+    def predict(self, model: str | PathLike[str], data: Any, **parameters: str) -> Answers:
+        """Load a model and predict once. To predict several times, keep the result of `load`.
+
+        Args:
+            model: As for `load`.
+            data, parameters: As for `Model.predict`.
+        """
+        return self.load(model).predict(data, **parameters)
 
     def certificate(self, ref: str) -> Certificate:
         """The certificate of a translation, or of a model's newest one. Raises Conflict if there is none."""

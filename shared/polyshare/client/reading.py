@@ -8,6 +8,7 @@ from os import PathLike
 from pathlib import Path
 
 from polyshare import api
+from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.fetch import Fetched, fetch
@@ -17,10 +18,12 @@ from polyshare.client.proofs.documents import check, checked_document
 from polyshare.client.proofs.ledger import trusted
 from polyshare.disk.folder import hash_sources
 from polyshare.disk.progress import Progress
+from polyshare.domain.assets import Kind
 from polyshare.domain.changes import Changes
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.selection import Selection
-from polyshare.errors import Conflict, Invalid
+from polyshare.errors import Conflict, Invalid, Mismatch
+from polyshare.ledger.record import Record
 
 
 def fetch_asset(
@@ -49,6 +52,19 @@ def fetch_asset(
         renew_proof=max_age is not None,
     )
     return replace(fetched, revoked_sources=report.revoked_sources, document=document)
+
+
+def translation_of(connection: Connection, ref: str | api.AssetDocument) -> api.AssetDocument | None:
+    """The newest translation of a model. Raises Mismatch if the registry names that of another model."""
+    model = checked_document(connection, ref)
+    newest = queries.status(connection, model.id).translation
+    if newest is None:
+        return None
+    document = checked_document(connection, newest)
+    record = Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record))
+    if bytes.fromhex(model.address[2:]) != record.parents[0]:
+        raise Mismatch(f"the registry's translation of {model.id} was made from another model")
+    return document
 
 
 def list_files(connection: Connection, ref: str | api.AssetDocument) -> Listing:

@@ -38,7 +38,9 @@ class Ancestor:
         at = "0x" + self.address.hex()
         if isinstance(self.record, str):
             return at
-        return f"{self.record.kind.label.replace('_', ' ')} {_name(self.shown, self.record) if self.shown else at}"
+        return (
+            f"{self.record.kind.label.replace('_', ' ')} {proven_name(self.shown, self.record) if self.shown else at}"
+        )
 
     @property
     def is_revoked(self) -> bool:
@@ -148,7 +150,7 @@ def _content(shown: Relative | None, state: AssetState, ancestor: Record) -> byt
     return content
 
 
-def _name(relative: Relative, ancestor: Record) -> str:
+def proven_name(relative: Relative, ancestor: Record) -> str:
     """Its name if that is in its record's metadata, else its id."""
     sealed = {field.name: field.value for field in relative.named if field.is_proven(ancestor.metadata_root)}
     if sealed.keys() != {"organisation", "name", "version"}:

@@ -4,12 +4,19 @@ from __future__ import annotations
 
 import shlex
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from polyshare.cli.document import print_document
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
+from polyshare.cli.use.follow import FOLLOW_OPTIONS, Follow, refuse_given, watch_link, with_follow
+from polyshare.errors import Conflict
+
+if TYPE_CHECKING:
+    from polyshare.api import AssetDocument
+    from polyshare.client import Client
 
 
 @click.command()
@@ -29,22 +36,49 @@ from polyshare.cli.units import max_age_option
     help="Which files. The report has the log, and what a training saved.",
 )
 @click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset, and name them.")
+@click.option("--onnx", is_flag=True, help="Fetch a model's ONNX translation instead of its own files.")
 @max_age_option
+@click.option("--watch", is_flag=True, help="Keep running, and keep a link at the destination on the current version.")
+@click.option("--exec", "command", metavar="COMMAND", help="With --watch: run this shell command after each change.")
+@with_follow
 @with_json
 def fetch(
-    out: Output, ref: str, paths: tuple[str, ...], output: Path | None, part: str, force: bool, max_age: int | None
+    out: Output,
+    ref: str,
+    paths: tuple[str, ...],
+    output: Path | None,
+    part: str,
+    force: bool,
+    onnx: bool,
+    max_age: int | None,
+    watch: bool,
+    command: str | None,
+    follow: Follow,
 ) -> None:
     """Download and verify an asset's files, or only some: files, folders, or patterns such as '*.csv'.
 
     After an interruption, run the same command to resume. A folder with another version of the same name is updated.
+
+    With --watch, the destination is a link. It is switched when the alias moves, and removed when the version is
+    revoked. The options from --exec to --trust need --watch.
     """
+    if watch:
+        refuse_given(("paths", "part", "force"), "does not work with --watch")
+        watch_link(ref, output, command, follow, max_age, onnx=onnx)
+    refuse_given(("command", *FOLLOW_OPTIONS), "needs --watch")
     with out.client() as client:
         document = client.document(ref)
         name = document.name or document.id
+        wanted: str | AssetDocument = ref
+        if onnx:
+            name += "-onnx"
+            wanted = _translation(client, ref, max_age)
         if part != "main":
             name += f"-{part}"
         folder = output or Path(name)
-        fetched = client.fetch(ref, folder, paths=paths, part=part, force=force, progress=out.progress, max_age=max_age)
+        fetched = client.fetch(
+            wanted, folder, paths=paths, part=part, force=force, progress=out.progress, max_age=max_age
+        )
     document = fetched.document or document
     answer = {
         "folder": str(fetched.folder),
@@ -72,3 +106,11 @@ def fetch(
             following(f"polyshare verify {shlex.quote(str(folder))}")
 
     out.answer(answer, print_text)
+
+
+def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument:
+    document = client.checked_document(ref, max_age=max_age)
+    translation = document if document.kind == "translation" else client.translation(document)
+    if translation is None:
+        raise Conflict(f"{ref} has no ONNX translation: run polyshare translate {ref} --wait")
+    return translation

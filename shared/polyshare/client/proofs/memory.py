@@ -149,8 +149,13 @@ class Memory(Remembered):
             raise Rewritten(f"the registry shows an older state of its ledger than before, see {self.path}")
 
 
+def state_folder() -> Path:
+    """Where the client keeps what it must not forget."""
+    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare"
+
+
 def _folder() -> Path:
-    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare" / "logs"
+    return state_folder() / "logs"
 
 
 def _name_of(trust_root: TrustRoot) -> str:

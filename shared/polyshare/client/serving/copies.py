@@ -1,0 +1,165 @@
+"""Verified copies of a version: found in the registry and downloaded, or checked again without a network."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from polyshare.api import AssetDocument
+from polyshare.client import queries, reading
+from polyshare.client.connection import Connection
+from polyshare.client.proofs import documents
+from polyshare.client.proofs.ledger import proof_source, trusted
+from polyshare.disk.progress import Progress
+from polyshare.domain.assets import Kind
+from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, Undecided
+from polyshare.ledger.record import Record
+from polyshare.ports import TrustRoot
+from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
+from polyshare.verify.lineage import proven_name
+
+
+class Revoked(Conflict):
+    """The version, or one of its sources, is revoked."""
+
+
+@dataclass(frozen=True, slots=True)
+class Policy:
+    """What a proof must show, besides that the version is not revoked."""
+
+    max_age: float | None = None  # of the proof's block, in seconds
+    allow_revoked: bool = False  # accept revoked sources
+
+    def is_too_old(self, proven_at: float) -> bool:
+        return self.max_age is not None and time.time() - proven_at > self.max_age
+
+    def refuse_revoked(self, name: str, report: Report) -> None:
+        """Raises Revoked, even if the registry's revocation is not on the ledger yet."""
+        if report.revoked is not None:
+            raise Revoked(f"{name} is revoked: {report.revoked.reason or 'the registry gives no reason'}")
+        if report.revoked_sources and not self.allow_revoked:
+            sources = ", ".join(report.revoked_sources)
+            raise Revoked(f"{name} was made from a revoked source, {sources}: --allow-revoked accepts that")
+
+
+@dataclass(frozen=True, slots=True)
+class Copy:
+    """A folder with the verified files of an asset. `version` and `contract` of a translation are its model's."""
+
+    folder: Path
+    document: AssetDocument
+    version: str  # such as acme/late@4, or the id of a model without a name
+    contract: str
+    proven_at: int  # the last time at which it is proven not to be revoked, in Unix seconds
+
+    @property
+    def translation(self) -> str | None:
+        """The asset's own contract, if it is a translation."""
+        return self.document.address if self.document.kind == Kind.TRANSLATION.label else None
+
+
+@dataclass(frozen=True, slots=True)
+class Registry:
+    """The source of copies. With `onnx`, the copy of a model is that of its translation."""
+
+    connection: Connection
+    policy: Policy
+    onnx: bool
+    progress: Progress
+
+    def trust_root(self) -> TrustRoot:
+        """Raises Misconfigured if the profile pins no ledger."""
+        return required(trusted(self.connection).trust_root())
+
+    def describe(self, ref: str) -> str:
+        """A text that differs between followers whose copies must not be mixed up."""
+        root = self.trust_root()
+        return f"{ref} {'onnx' if self.onnx else 'files'} {root.chain_id} {root.registry.hex()}"
+
+    def check(self, ref: str) -> AssetDocument:
+        """The proven document of a reference. Raises Revoked, or as `documents.check` does."""
+        document, report = documents.check(self.connection, ref, proven=True, max_age=self.policy.max_age)
+        self.policy.refuse_revoked(_identify(document)[0], report)
+        return document
+
+    def proven_again(self, copy: Copy) -> Copy:
+        """The copy with the time of a new proof, or unchanged if there is none. Raises Revoked.
+
+        It needs only the ledger, so a recall also reaches a copy whose asset is erased, or no longer shared.
+        """
+        report = verify_document(
+            LocalFiles(copy.document, ()),
+            self.trust_root(),
+            source=proof_source(self.connection),
+            allow_revoked=self.policy.allow_revoked,
+            max_age=self.policy.max_age,
+        )
+        self.policy.refuse_revoked(copy.version, report)
+        if report.verdict != "verified" or report.time is None:
+            return copy
+        return replace(copy, proven_at=max(copy.proven_at, report.time))
+
+    def download(self, document: AssetDocument, folder_of: Callable[[str], Path]) -> Copy:
+        """Fetch and verify a version, into the folder for its asset's id. Raises as `verified` and `fetch` do."""
+        if self.onnx:
+            document = self.translation(document)
+        folder = folder_of(document.id)
+        reading.fetch_asset(self.connection, document, folder, (), part="main", force=True, progress=self.progress)
+        root, source = self.trust_root(), proof_source(self.connection)
+        report = verify(folder, root, source=source, progress=self.progress, allow_revoked=self.policy.allow_revoked)
+        return _copy(folder, report, self.policy)
+
+    def translation(self, document: AssetDocument) -> AssetDocument:
+        """A model's translation, or the document itself if it is one. Raises Invalid, or Conflict if there is none."""
+        name = _identify(document)[0]
+        if document.kind == Kind.DATASET.label:
+            raise Invalid(f"{name} is a dataset, not a model")
+        if document.kind == Kind.TRANSLATION.label:
+            return document
+        found = reading.translation_of(self.connection, document)
+        if found is None or not queries.status(self.connection, found.id).finished:
+            raise Conflict(f"{name} has no ONNX translation yet: run polyshare translate {name} --wait")
+        return found
+
+
+def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
+    """Verify a fetched folder with the proof in it. Raises Revoked, Mismatch or Undecided."""
+    return _copy(folder, verify(folder, trust_root, allow_revoked=policy.allow_revoked), policy)
+
+
+def required(trust_root: TrustRoot | None) -> TrustRoot:
+    if trust_root is None:
+        raise Misconfigured("no ledger is pinned, so nothing can be verified: run polyshare trust pin, or pass --trust")
+    return trust_root
+
+
+def _copy(folder: Path, report: Report, policy: Policy) -> Copy:
+    if report.verdict == "mismatch":
+        raise Mismatch(f"{folder} is not verified: {_reason(report, Outcome.REFUTED)}")
+    document = report.document
+    if document is None:
+        raise Undecided(f"{folder} is not a fetched folder: {_reason(report, Outcome.OPEN)}")
+    version, contract = _identify(document)
+    policy.refuse_revoked(version, report)
+    if report.verdict != "verified" or report.time is None:
+        raise Undecided(f"{version} is not verified: {_reason(report, Outcome.OPEN)}")
+    return Copy(folder, document, version, contract, report.time)
+
+
+def _reason(report: Report, outcome: Outcome) -> str:
+    return next((one.detail for one in report.checks if one.needed and one.outcome == outcome), report.summary)
+
+
+def _identify(document: AssetDocument) -> tuple[str, str]:
+    """The name and the contract of a checked document's version: for a translation, those of its model."""
+    if document.kind != Kind.TRANSLATION.label:
+        name = f"{document.organisation}/{document.name}@{document.version}" if document.name else document.id
+        return name, document.address
+    contract = "0x" + Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record)).parents[0].hex()
+    model = next((one for one in document.lineage if one.address.lower() == contract), None)
+    if model is None or model.withheld or model.record is None:
+        return document.id, contract
+    kind = Kind.MODEL if model.kind == Kind.MODEL.label else Kind.IMPORTED_MODEL
+    return proven_name(model, Record.decode(kind, bytes.fromhex(model.record))), contract
