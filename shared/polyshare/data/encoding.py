@@ -21,7 +21,8 @@ The `order` of a date's feature, such as "dmy", is that of the training data. It
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -49,36 +50,79 @@ def apply(
     `known` has the columns that were read as numbers already; `room` is an array to use as X.
     """
     check_size(table.file, len(table) * len(encoding), 1)
-    places: dict[str, list[int]] = {}
-    for at, one in enumerate(encoding):
-        places.setdefault(one["column"], []).append(at)
-    names = match(table, list(places))
     x = np.empty((len(table), len(encoding)), order="F") if room is None else room
-    for name, positions in zip(names, places.values(), strict=True):
+    for column in _read(encoding, table, options, report, known):
+        column.write(x, 0)
+    return x
+
+
+def batches(encoding: Encoding, table: Table, options: Options, report: Report, size: int) -> Iterator[np.ndarray]:
+    """Like `apply`, with at most `size` rows of X at a time. The cells are read as those of one table."""
+    columns = list(_read(encoding, table, options, report, {}))
+    for start in range(0, len(table), size):
+        x = np.empty((min(size, len(table) - start), len(encoding)), order="F")
+        for column in columns:
+            column.write(x, start)
+        yield x
+
+
+@dataclass(frozen=True)
+class _Column:
+    """A column that has been read. It is far smaller than its `features`, which are at these `positions` of X."""
+
+    features: Encoding
+    positions: list[int]
+    values: np.ndarray | prose.Weights  # numbers, days, codes of categories, or weights of words
+
+    def write(self, x: np.ndarray, start: int) -> None:
+        """Write the features of the rows from `start` on."""
+        if isinstance(self.values, prose.Weights):
+            rows, columns = self.values.rows, self.values.columns
+            inside = slice(*np.searchsorted(rows, [start, start + len(x)]))
+            x[:, self.positions] = 0
+            x[rows[inside] - start, np.array(self.positions)[columns[inside]]] = self.values.values[inside]
+            return
+        values, kind = self.values[start : start + len(x)], kind_of(self.features[0])
+        if kind == "categories":
+            for code, at in enumerate(self.positions):
+                x[:, at] = values == code
+            return
+        gaps = np.flatnonzero(np.isnan(values))
+        for one, at in zip(self.features, self.positions, strict=True):
+            x[:, at] = feature_of(values, one)
+            x[gaps, at] = one.get("missing", 0.0 if kind == "dates" else np.nan)
+
+
+def _read(
+    encoding: Encoding, table: Table, options: Options, report: Report, known: Mapping[str, numbers.Numbers]
+) -> Iterator[_Column]:
+    places = places_of(encoding)
+    for name, positions in zip(match(table, list(places)), places.values(), strict=True):
         features = [encoding[at] for at in positions]
         kind = kind_of(features[0])
         if kind == "categories":
             codes = categories_of(table, name, [one["equals"] for one in features], options, report)
-            for code, at in enumerate(positions):
-                x[:, at] = codes == code
+            yield _Column(features, positions, codes)
             continue
         if kind == "texts":
-            found = words_of(table, name, features, report)
-            x[:, positions] = 0
-            x[found.rows, np.array(positions)[found.columns]] = found.values
+            yield _Column(features, positions, words_of(table, name, features, report))
             continue
         if kind == "dates":
             values = _times_of(table, name, features, options, report)
         else:
             values = numbers_of(table, name, features[0].get("unit", ""), options, report, known.get(name))
-        gaps = np.flatnonzero(np.isnan(values))
-        for one, at in zip(features, positions, strict=True):
-            x[:, at] = _feature(values, one)
-            x[gaps, at] = one.get("missing", 0.0 if kind == "dates" else np.nan)
-        if len(gaps):
+        if len(gaps := np.flatnonzero(np.isnan(values))):
             filled = ", filled with the training median" if "missing" in features[0] else ""
-            report.notice(f"{counted(len(gaps), 'missing value')}{filled}; first in {table.where(gaps[0], name)}")
-    return x
+            report.count(len(gaps), "missing value", filled, table.where(gaps[0], name), (table.file, name))
+        yield _Column(features, positions, values)
+
+
+def places_of(encoding: Encoding) -> dict[str, list[int]]:
+    """The positions in X of each column's features."""
+    places: dict[str, list[int]] = {}
+    for at, one in enumerate(encoding):
+        places.setdefault(one["column"], []).append(at)
+    return places
 
 
 def kind_of(feature: Feature) -> str:
@@ -177,7 +221,7 @@ def words_of(table: Table, name: str, features: Encoding, report: Report) -> pro
     found = prose.weights(table.columns[name], [one["word"] for one in features], [one["idf"] for one in features])
     empty = np.setdiff1d(np.arange(len(table)), found.rows)
     if len(empty):
-        report.notice(f"{counted(len(empty), 'text')} without a known word; first in {table.where(empty[0], name)}")
+        report.count(len(empty), "text", " without a known word", table.where(empty[0], name), (table.file, name))
     return found
 
 
@@ -191,7 +235,7 @@ def categories_of(table: Table, name: str, known: Sequence[str], options: Option
     for what, which in (("missing value", missing), ("rare or unknown text", (positions < 0) & ~missing)):
         if which.any():
             rows = np.flatnonzero(which[codes])
-            report.notice(f"{counted(len(rows), what)}, in no category; first in {table.where(rows[0], name)}")
+            report.count(len(rows), what, ", in no category", table.where(rows[0], name), (table.file, name))
     return np.asarray(positions[codes])
 
 
@@ -220,7 +264,8 @@ def _hours_of(table: Table, name: str, options: Options) -> np.ndarray:
     return hours
 
 
-def _feature(values: np.ndarray, described: Feature) -> np.ndarray:
+def feature_of(values: np.ndarray, described: Feature) -> np.ndarray:
+    """The values of a feature of numbers or dates."""
     if "time" in described:
         return times.feature(values, described)
     if "part" in described:

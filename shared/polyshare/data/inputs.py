@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -75,28 +75,37 @@ class Reader:
 
     def read(self, source: Source, most: int | None = None) -> Values:
         """The values in a file; of a table at most `most` rows."""
+        return self.arrays(source) or self.of_table(self.table(source, most))
+
+    def arrays(self, source: Source) -> Values | None:
+        """The values in a file of arrays, or of an image; None if the file is a table."""
         if source.suffix in layout.IMAGES:
             return Values(self._image(source))
         if source.suffix in layout.ARRAYS:
             return Values(self._named(source, formats.arrays(source)))
         if source.suffix == ".json" and (arrays := self._json(source)) is not None:
             return Values(self._named(source, arrays))
-        return self.of_table(self.table(source, most))
+        return None
 
     def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
-        names = encoding.columns_of(self.encoding) or self._text_columns() or [one["name"] for one in self.inputs]
+        return formats.read(source, self.options, self.report, self._expected(), most=most, partial=partial)
+
+    def tables(self, source: Source) -> Iterable[Table]:
+        """The table in a file. A long one comes in parts, if its format allows that."""
+        return [self.table(source)]
+
+    def _expected(self) -> Expected:
+        names = encoding.columns_of(self.encoding) or self.text_columns() or [one["name"] for one in self.inputs]
         takes_one_text = [one["dtype"] for one in self.inputs] == ["string"] and _width(self.inputs[0]) == 1
         if self.encoding:
-            expected = Expected(
+            return Expected(
                 names=names if self.had_header else (),
                 categories={one["equals"] for one in self.encoding if "equals" in one},
                 bare=not self.had_header,
                 texts=takes_one_text,
             )
-        else:
-            takes_numbers = all(one["dtype"] != "string" for one in self.inputs)
-            expected = Expected(names=names, bare=not self.labelled, numbers=takes_numbers, texts=takes_one_text)
-        return formats.read(source, self.options, self.report, expected, most=most, partial=partial)
+        takes_numbers = all(one["dtype"] != "string" for one in self.inputs)
+        return Expected(names=names, bare=not self.labelled, numbers=takes_numbers, texts=takes_one_text)
 
     def named(self, table: Table) -> Table:
         """The table with the encoding's column names. If it or the training had no header, positions decide."""
@@ -109,16 +118,12 @@ class Reader:
 
     def of_table(self, table: Table) -> Values:
         if self.encoding:
-            used = encoding.columns_of(self.encoding)
-            if not table.has_header and len(used) < len(self.encoding) == len(table.columns):
-                with suppress(Unreadable):  # rows of X itself
+            if self._can_be_x(table):
+                with suppress(Unreadable):
                     return self._by_position(table)
-            table = self.named(table)
-            self._ignore(table, [*used, *self.columns])
-            name = self._only(table.file)["name"]
-            x = encoding.apply(self.encoding, table, self.options, self.report)
-            return Values({name: x}, table, {name: [one["column"] for one in self.encoding]})
-        if table.has_header and any(map(table.find, names := self._text_columns())):
+            table = self._to_encode(table)
+            return self._encoded(encoding.apply(self.encoding, table, self.options, self.report), table)
+        if table.has_header and any(map(table.find, names := self.text_columns())):
             self._ignore(table, names)
             return self._values(table, [encoding.match(table, names)])
         names = [one["name"] for one in self.inputs]
@@ -130,7 +135,37 @@ class Reader:
             return self._values(table, [[name] for name in encoding.match(table, names)])
         return self._by_position(table)
 
-    def _text_columns(self) -> list[str]:
+    def batches(self, table: Table, cells: int) -> Iterator[Values]:
+        """Like `of_table`, in batches of about this many values."""
+        if self.encoding and not self._can_be_x(table):
+            size, table = max(1, cells // len(self.encoding)), self._to_encode(table)
+            for number, x in enumerate(encoding.batches(self.encoding, table, self.options, self.report, size)):
+                yield self._encoded(x, table.rows(number * size, (number + 1) * size))
+            return
+        whole = self.of_table(table)
+        if whole.table is None:
+            yield whole
+            return
+        size = max(1, cells // sum(map(len, whole.columns.values())))
+        for start in range(0, len(table), size):
+            arrays = {name: array[start : start + size] for name, array in whole.arrays.items()}
+            yield Values(arrays, whole.table.rows(start, start + size), whole.columns)
+
+    def _can_be_x(self, table: Table) -> bool:
+        """Whether a table may hold the rows of X itself."""
+        used = encoding.columns_of(self.encoding)
+        return not table.has_header and len(used) < len(self.encoding) == len(table.columns)
+
+    def _to_encode(self, table: Table) -> Table:
+        table = self.named(table)
+        self._ignore(table, [*encoding.columns_of(self.encoding), *self.columns])
+        return table
+
+    def _encoded(self, x: np.ndarray, table: Table) -> Values:
+        name = self._only(table.file)["name"]
+        return Values({name: x}, table, {name: [one["column"] for one in self.encoding]})
+
+    def text_columns(self) -> list[str]:
         """The names of the columns of the only input, if it takes texts and the model knows their names."""
         rules = self.texts.get(self.inputs[0]["name"], []) if len(self.inputs) == 1 else []
         return [rule["column"] for rule in rules if "column" in rule]
@@ -223,7 +258,7 @@ class Reader:
 
     def _are_columns(self, fields: Iterable[str]) -> bool:
         """Whether each field has one value of each row, and not the values of one row."""
-        return set(fields) <= {*self._text_columns(), *(one["name"] for one in self.inputs if _width(one) == 1)}
+        return set(fields) <= {*self.text_columns(), *(one["name"] for one in self.inputs if _width(one) == 1)}
 
     def _named(self, source: Source, arrays: dict[str, np.ndarray]) -> dict[str, np.ndarray]:
         names = [one["name"] for one in self.inputs]

@@ -13,7 +13,11 @@ from dataclasses import dataclass, field
 _TOPICS = ("rows", "files", "target", "features", "left out", "unused", "notice", "validation", "score", "warning")
 
 
-class Unreadable(ValueError):
+class Refused(ValueError):
+    """A model can't answer this input. The message says where, why, and what to do."""
+
+
+class Unreadable(Refused):
     """The data can't be used. The message says where, why, and what to do."""
 
 
@@ -32,6 +36,10 @@ class Report:
     def warn(self, text: str) -> None:
         self.add("warning", text)
 
+    def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
+        """`3 missing values, in no category; first in …`. `about` tells counts apart, such as by their column."""
+        self.notice(f"{counted(count, noun)}{detail}; first in {place}")
+
     def text(self, most: int = 15) -> list[str]:
         """Lines `topic: text`, at most `most` per topic. Warnings come last."""
         found = []
@@ -41,6 +49,22 @@ class Report:
             if len(texts) > most:
                 found.append(f"{topic}: and {len(texts) - most:,} more")
         return found
+
+
+@dataclass
+class Totals(Report):
+    """A report about rows that are read in batches, and only once. It adds up their counts."""
+
+    _counts: dict[object, tuple[int, str]] = field(default_factory=dict)  # with the first place
+
+    def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
+        earlier, first = self._counts.get((noun, about), (0, place))
+        self._counts[noun, about] = earlier + count, first
+        before = Report()
+        before.count(earlier, noun, detail, first, about)
+        for line in before.lines:
+            self.lines.pop(line, None)
+        super().count(earlier + count, noun, detail, first, about)
 
 
 def listed(items: Iterable[object], most: int = 8) -> str:

@@ -76,8 +76,11 @@ class Table:
         return replace(self, columns=columns, lines=self.lines[kept])
 
     def head(self, count: int | None) -> Table:
-        columns = {name: cells[:count] for name, cells in self.columns.items()}
-        return replace(self, columns=columns, lines=self.lines[:count])
+        return self.rows(0, count)
+
+    def rows(self, start: int, stop: int | None) -> Table:
+        columns = {name: cells[start:stop] for name, cells in self.columns.items()}
+        return replace(self, columns=columns, lines=self.lines[start:stop])
 
     def padded(self, width: int) -> Table:
         """The table widened to `width` by the empty columns of its margin. It is unchanged if there are too few."""

@@ -228,6 +228,7 @@ class Certificate(msgspec.Struct, frozen=True):
             "reading": self.inputs.reading,
             "example": self.inputs.example,
             "ranges": {one.name: one.hints.get("range") for one in self.inputs.signature},
+            "valid_values": {one.name: _valid_values(one.hints) for one in self.inputs.signature},
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
             "classes": self._typed_classes(),
             "processing": self.processing,
@@ -281,3 +282,11 @@ class _Versioned(msgspec.Struct):
 def schema() -> dict[str, Any]:
     """The JSON Schema of certificates; certificate.schema.json has a copy, which a test keeps up to date."""
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **msgspec.json.schema(Certificate)}
+
+
+def _valid_values(hints: dict[str, Any]) -> list[Any]:
+    """A value that an input takes, or one for each of its columns. It is empty if the hints state none."""
+    for name in ("columns", "range"):
+        if hints.get(name) and isinstance(hints[name][0], list):
+            return [values[0] if values else None for values in hints[name]]
+    return next((hints[name][:1] for name in ("categories", "range", "between") if hints.get(name)), [])

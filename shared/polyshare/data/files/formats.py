@@ -65,7 +65,7 @@ def read(
 def arrays(source: Source) -> dict[str, np.ndarray]:
     """The arrays of an .npz file by name; that of an .npy file is X."""
     with naming(source.name):
-        is_plain = source.member is None and not source.name.lower().endswith(".gz")
+        is_plain = source.is_on_disk and not source.name.lower().endswith(".gz")
         file = source.path if is_plain else io.BytesIO(source.read())
         loaded = np.load(file, allow_pickle=False)
         if isinstance(loaded, np.ndarray):

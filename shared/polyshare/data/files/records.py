@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -18,6 +19,7 @@ from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Cells, Table, as_text, check_size, flags
 
 _BATCH = 2000  # JSON rows that are converted at once
+_STRINGS = (pa.string(), pa.large_string(), pa.string_view())
 _RARE_SHARE = 0.5  # a field is rare if a smaller share of the rows has a value for it
 
 
@@ -31,13 +33,18 @@ def of_parquet(file: str, data: Bytes, report: Report, most: int | None) -> Tabl
     if not about.num_rows:
         raise Unreadable(f"{file} has no rows")
     found = parquet.read() if most is None else pa.Table.from_batches([next(parquet.iter_batches(most))])
-    index = (parquet.schema_arrow.pandas_metadata or {}).get("index_columns", [])
+    return of_arrow(file, found.replace_schema_metadata(parquet.schema_arrow.metadata), report)
+
+
+def of_arrow(file: str, found: Any, report: Report, first: int = 1) -> Table:
+    """A table of Arrow. `first` is the number of its first row."""
+    index = (found.schema.pandas_metadata or {}).get("index_columns", [])
     while any(pa.types.is_struct(kind) for kind in found.schema.types):
         found = found.flatten()
     pairs = zip(found.column_names, map(_cells, found.columns), strict=True)
     columns = sorted(pairs, key=lambda pair: pair[0] not in index)  # pandas stores its index last
-    empty = {name: _empty_rows(column) + 1 for name, column in zip(found.column_names, found.columns, strict=True)}
-    return _table(file, columns, np.arange(1, len(found) + 1), report, empty)
+    empty = {name: _empty_rows(column) + first for name, column in zip(found.column_names, found.columns, strict=True)}
+    return _table(file, columns, np.arange(first, first + len(found)), report, empty)
 
 
 def of_json(file: str, text: Any, report: Report, most: int | None) -> Table:
@@ -53,19 +60,36 @@ def of_json(file: str, text: Any, report: Report, most: int | None) -> Table:
     return _of_rows(file, itertools.islice(rows, most), report)
 
 
+def of_document(file: str, document: Any, report: Report) -> Table:
+    """The rows or columns of a JSON document that has been parsed."""
+    return _of_rows(file, enumerate(_rows(document), 1), report)
+
+
 def of_frame(file: str, frame: Any, report: Report) -> Table:
     """A table of pandas."""
     columns = []
     empty = {}
     for name, series in frame.items():
-        if series.dtype.kind in "fiu":
-            cells = pa.array(series)
-        else:
-            values = zip(series, series.isna(), strict=True)
-            cells = pa.array(["" if is_missing else as_text(value) for value, is_missing in values], pa.string())
-            empty[str(name)] = np.flatnonzero(series.isin([""])) + 1
-        columns.append((str(name), pa.chunked_array([cells])))
+        cells = _of_series(series)
+        empty[str(name)] = _empty_rows(cells) + 1
+        columns.append((str(name), _cells(cells)))
     return _table(file, columns, np.arange(1, len(frame) + 1), report, empty)
+
+
+def _of_series(series: Any) -> Cells:
+    """A column of pandas as numbers or strings, with nulls."""
+    if series.dtype.kind in "fiu":
+        return pa.table([pa.array(series)], ["cells"])[0]
+    if series.dtype == object or series.dtype == "string":
+        with suppress(pa.ArrowInvalid, pa.ArrowTypeError, OverflowError):  # unless it has values of several types
+            cells = pa.table([pa.array(series)], ["cells"])[0]
+            if cells.type in _STRINGS:
+                return cells
+        values = zip(series, series.isna(), strict=True)
+        return pa.chunked_array([[None if is_missing else as_text(one) for one, is_missing in values]], pa.string())
+    codes, distinct = series.factorize()
+    texts = pa.array(list(map(as_text, distinct)), pa.string())
+    return pa.chunked_array([texts.take(pa.array(codes, mask=codes < 0))])
 
 
 def parse(file: str, text: str | bytes, line: int = 1) -> Any:
@@ -192,8 +216,7 @@ def _fields(row: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
 
 def _cells(column: Cells) -> Cells | None:
     """A column as numbers or strings; None if it has neither."""
-    if pa.types.is_dictionary(column.type):
-        column = column.cast(column.type.value_type)
+    column = _decoded(column)
     if pa.types.is_integer(column.type) or pa.types.is_floating(column.type):
         return column
     if pa.types.is_boolean(column.type):
@@ -206,12 +229,23 @@ def _cells(column: Cells) -> Cells | None:
         return None
 
 
+def _decoded(column: Cells) -> Cells:
+    """A column without a dictionary, and without the views of polars, which few functions of Arrow take."""
+    is_coded = pa.types.is_dictionary(column.type)
+    kind = column.type.value_type if is_coded else column.type
+    if kind == pa.string_view():
+        kind = pa.large_string()
+        if is_coded:
+            column = column.cast(pa.dictionary(column.type.index_type, kind))
+    return column.cast(kind)
+
+
 def _empty_rows(column: Cells) -> np.ndarray:
     """The positions of the empty texts in a column of any type."""
     kind = column.type.value_type if pa.types.is_dictionary(column.type) else column.type
-    if kind not in (pa.string(), pa.large_string()):
+    if kind not in _STRINGS:
         return np.zeros(0, np.int64)
-    return np.flatnonzero(flags(pc.equal(column.cast(kind), "").fill_null(False)))
+    return np.flatnonzero(flags(pc.equal(_decoded(column), "").fill_null(False)))
 
 
 def _table(

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import gzip
+import io
 import mmap
 import zipfile
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
-from typing import TypeAlias
+from typing import IO, TypeAlias
 
 from polyshare.data.report import Unreadable
 
@@ -29,11 +30,22 @@ class Source:
     name: str
     path: Path
     member: tuple[zipfile.ZipFile, zipfile.ZipInfo] | None = None
+    content: bytes | None = field(default=None, compare=False, repr=False)  # of a file in memory, which has no path
+    format: str = ""  # the suffix, if the name has none
+
+    @classmethod
+    def in_memory(cls, name: str, content: bytes, suffix: str = "") -> Source:
+        return cls(name, Path(), content=content, format=suffix)
+
+    @property
+    def is_on_disk(self) -> bool:
+        """Whether `path` is this very file."""
+        return self.member is None and self.content is None
 
     @property
     def suffix(self) -> str:
         """In lower case and without .gz."""
-        return PurePosixPath(self.name.lower().removesuffix(".gz")).suffix
+        return self.format or PurePosixPath(self.name.lower().removesuffix(".gz")).suffix
 
     @property
     def stem(self) -> str:
@@ -44,13 +56,19 @@ class Source:
     def folders(self) -> tuple[str, ...]:
         return tuple(part.removesuffix(".zip") for part in self.name.split("/")[:-1])
 
+    def open(self) -> IO[bytes]:
+        """The bytes as they are stored."""
+        if self.member:
+            return self.member[0].open(self.member[1])
+        return self.path.open("rb") if self.content is None else io.BytesIO(self.content)
+
     def read(self, *, partial: bool = False) -> Bytes:
         """The unpacked bytes. A `partial` file can end early, and only its beginning is unpacked."""
-        with naming(self.name), self.member[0].open(self.member[1]) if self.member else self.path.open("rb") as file:
+        with naming(self.name), self.open() as file:
             start = file.read(2)
             file.seek(0)
             is_gzip = start == b"\x1f\x8b"
-            if start and not is_gzip and not self.member:
+            if start and not is_gzip and self.is_on_disk:
                 return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
             unpacked = gzip.GzipFile(fileobj=file) if is_gzip else file
             data = bytearray()
@@ -68,6 +86,11 @@ def find(path: Path, name: str = "") -> list[Source]:
     inside = {one.relative_to(path).as_posix(): one for one in files}
     kept = (Source(f"{name}/{at}" if name else at, one) for at, one in inside.items() if not is_clutter(at))
     return [member for source in kept for member in _members(source)]
+
+
+def of_bytes(name: str, content: bytes) -> list[Source]:
+    """Like `find`, for a file in memory."""
+    return _members(Source.in_memory(name, content))
 
 
 def is_clutter(name: str) -> bool:
@@ -105,8 +128,9 @@ def _members(source: Source) -> list[Source]:
     if not source.name.lower().endswith(".zip"):
         return [source]
     with naming(source.name):
-        archive = zipfile.ZipFile(source.path)
+        archive = zipfile.ZipFile(source.path if source.content is None else source.open())
     members = {one.filename.replace("\\", "/").removeprefix("./"): one for one in archive.infolist()}
-    check_unpacked(source.name, sum(one.file_size for one in members.values()), source.path.stat().st_size)
+    packed = source.path.stat().st_size if source.content is None else len(source.content)
+    check_unpacked(source.name, sum(one.file_size for one in members.values()), packed)
     names = sorted(name for name in members if not name.endswith("/") and not is_clutter(name))
     return [Source(f"{source.name}/{name}", source.path, (archive, members[name])) for name in names]

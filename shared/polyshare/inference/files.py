@@ -1,0 +1,47 @@
+"""The files that a user passes to a model."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from polyshare.data import layout
+from polyshare.data.files import sources
+from polyshare.data.files.sources import Source
+from polyshare.data.inputs import Reader, takes_images
+from polyshare.data.report import Refused, Report, listed
+
+
+@dataclass(frozen=True)
+class Given:
+    """A file, or the files of a folder or an archive. They hold the model's input `input`, or with "" any of them."""
+
+    name: str
+    files: Sequence[Source]
+    input: str = ""
+
+    @classmethod
+    def at(cls, path: Path, name: str = "", input: str = "") -> Given:
+        """Raises Refused if there is no such file or folder."""
+        if not path.exists():
+            raise Refused(f"there is no file or folder {path}")
+        name = name or path.resolve().name
+        return cls(name, sources.find(path, name), input)
+
+    @classmethod
+    def in_memory(cls, name: str, content: bytes) -> Given:
+        return cls(name, sources.of_bytes(name, content))
+
+    def with_data(self, reader: Reader) -> list[Source]:
+        """The files that have data for a model without a preprocessor. Raises Refused if there are none."""
+        found = layout.chosen(self.files, reader.options)
+        if len(found) > 1 and not reader.options.files:
+            images = [one for one in found if one.suffix in layout.IMAGES and takes_images(reader.inputs)]
+            tables = {one for files in layout.tables(found, Report()).values() for one in files}
+            found = images or [one for one in found if one in tables or one.suffix == ".npy"]
+        if not found:
+            raise Refused(f"{self.name} has no files that the model takes")
+        if unused := sorted(one.name for one in set(self.files) - set(found)):
+            reader.report.add("unused", listed(unused))
+        return found

@@ -1,0 +1,222 @@
+"""The predictor: it finds out what kind of data it has got, and passes them to the part that reads that kind."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Self
+
+import numpy as np
+
+from polyshare.data import encoding
+from polyshare.data.inputs import Reader, Values, takes_images
+from polyshare.data.report import Refused, Report, Totals
+from polyshare.data.table import Table
+from polyshare.inference import objects
+from polyshare.inference.answers import Answers, Batch, joined
+from polyshare.inference.files import Given
+from polyshare.inference.network import Network
+from polyshare.inference.pretrained import media
+from polyshare.inference.pretrained.model import Pretrained
+from polyshare.inference.session import CPU, Session, Target
+from polyshare.inference.tensors import Tensor, describe, fitted
+
+_TRIAL_SIZE, _TRIAL_PIXELS = 8, 224  # for an axis of any size
+
+
+class Predictor:
+    """Answers raw rows, arrays, files, texts, images and sounds with an ONNX model. It is thread-safe.
+
+    `rules` are `Certificate.rules()`, or {} for a model without a certificate. The model runs in this process.
+    Every fault of the input raises Refused, and so does a provider that can't run the model.
+    """
+
+    inputs: tuple[Tensor, ...]
+    outputs: tuple[Tensor, ...]  # with those that the predictor adds, such as `label`
+    columns: dict[str, str]  # the raw columns that it takes: "numbers", "dates", "categories" or "texts"
+    takes: str  # "rows", "tensors", "texts", "images" or "sounds"
+    classes: list[Any]
+
+    def __init__(
+        self,
+        model: Path,
+        rules: Mapping[str, Any],
+        *,
+        provider: str = CPU,
+        options: Mapping[str, str] = {},
+        allow_cpu: bool = False,
+        threads: int | None = None,
+    ) -> None:
+        self._set_up(Session(model, Target(provider, options, allow_cpu, threads)), rules)
+
+    @classmethod
+    def of_session(cls, session: Session, rules: Mapping[str, Any]) -> Self:
+        """A predictor for a model that is open already."""
+        predictor = cls.__new__(cls)
+        predictor._set_up(session, rules)
+        return predictor
+
+    def predict(self, data: Any, parameters: Mapping[str, str] = {}) -> Answers:
+        """Answer a frame, a row, a list of rows, a dict of columns or arrays, an array, a path, texts or images.
+
+        A `str` is a text and never a path. `parameters` say how to read the data (docs/data.md).
+        """
+        report = Totals()
+        answers = self._collect(self._batches(data, report, parameters), report)
+        return replace(answers, index=data.index) if objects.is_pandas(data) else answers
+
+    def predict_file(self, name: str, content: bytes, parameters: Mapping[str, str] = {}) -> Answers:
+        """Answer a file in memory. The suffix of its name, such as body.csv, says its format."""
+        report = Totals()
+        return self._collect(self.stream([Given.in_memory(name, content)], report, parameters), report)
+
+    def stream(
+        self, given: Sequence[Given], report: Report, parameters: Mapping[str, str], *, by_token: bool = False
+    ) -> Iterator[Batch]:
+        """Answer files batch by batch. `by_token` keeps the outputs that a pretrained model has for each token."""
+        if self._pretrained is None or self._pretrained.are_tensors(given):
+            return self._network.of_files(given, self._network.reader(report, parameters))
+        files = [file for one in given for file in one.files]
+        samples = media.stream(files, self._pretrained.preprocessor, report, parameters)
+        return self._pretrained.answer(samples, report, by_token=by_token)
+
+    def trial(self) -> Answers:
+        """Answer one made-up input, to see that the model runs."""
+        if self._pretrained is not None:
+            feed = self._pretrained.made_up()
+        else:
+            feed = {one.name: self._made_up(one) for one in self.inputs}
+        return Answers(self._network.run(feed), [], self.classes)
+
+    def notices(self, report: Report) -> list[str]:
+        """The lines of a report, and those that hold for every answer of this model."""
+        return report.text() + self._constant_notices
+
+    def _set_up(self, session: Session, rules: Mapping[str, Any]) -> None:
+        self._rules = rules
+        self._network = Network(session, rules)
+        self._pretrained = Pretrained(session, rules) if rules.get("processing") else None
+        self._constant_notices = []
+        if dtype := rules.get("reduced"):
+            self._constant_notices.append(
+                f"notice: this is a smaller model in {dtype}; its certificate states the loss"
+            )
+        reader = self._network.reader(Report(), {})
+        self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
+        if self._pretrained is not None:
+            self.outputs, self.columns, self.takes = self._pretrained.outputs, {}, f"{self._pretrained.takes[0]}s"
+            return
+        self.outputs, self.columns = self._network.outputs, _columns(reader, session.inputs)
+        self.takes = "rows" if self.columns else "tensors"
+        if takes_images(reader.inputs):
+            self.takes = "images"
+
+    def _collect(self, batches: Iterator[Batch], report: Report) -> Answers:
+        try:
+            outputs = joined([batch.outputs for batch in batches])
+        except MemoryError as error:
+            raise Refused("the input needs more memory than there is: pass fewer rows at a time") from error
+        return Answers(outputs, self.notices(report), self.classes)
+
+    def _batches(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        if isinstance(data, os.PathLike):
+            return self.stream([Given.at(Path(data))], report, parameters)
+        if (table := objects.frame(data, report)) is not None:
+            return self._of_table(table, report, parameters)
+        if objects.is_pandas(data, "Series") and self.columns and all(name in data.index for name in self.columns):
+            data = data.to_dict()  # a row of a frame
+        if isinstance(data, Mapping):
+            return self._of_fields(data, report, parameters)
+        if objects.is_image(data) or not objects.is_sequence(data):
+            data = [data]
+        if not len(data):
+            raise Refused(f"{objects.TABLE} has no rows")
+        first = next(iter(data))
+        if isinstance(first, Mapping):
+            return self._of_fields(list(data), report, parameters)
+        if (isinstance(first, bytes | bytearray) and not isinstance(data, np.ndarray)) or objects.is_image(first):
+            return self._of_media(data, report, parameters)
+        return self._of_sequence(data, report, parameters)
+
+    def _of_table(self, table: Table, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        if self._pretrained is None:
+            return self._network.of_table(table, self._network.reader(report, parameters))
+        return self._pretrained.answer(media.of_table(table, self._pretrained.preprocessor, report, parameters), report)
+
+    def _of_fields(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer a dict, or a list of them."""
+        if (arrays := objects.arrays(data, self.inputs, self.columns)) is not None:
+            return self._of_arrays(arrays)
+        return self._of_table(objects.table(data, report), report, parameters)
+
+    def _of_arrays(self, arrays: dict[str, np.ndarray]) -> Iterator[Batch]:
+        yield self._network.answer([("the array", Values(arrays))])
+
+    def _of_media(self, samples: Sequence[Any], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        takes = self._pretrained.takes if self._pretrained else [self.takes.removesuffix("s")]
+        if "image" not in takes and "sound" not in takes:
+            raise Refused(f"the model takes {self.takes}, not images or bytes")
+        files = objects.media(samples, ".png" if "image" in takes else ".wav")
+        return self.stream([Given("the samples", files)], report, parameters)
+
+    def _of_sequence(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer an array or a list without names: the only input, texts, or the cells of rows in their order."""
+        first = next(iter(data))
+        is_flat = not objects.is_sequence(first)
+        if self._pretrained is not None and isinstance(first if is_flat else next(iter(first), None), str):
+            table = objects.headerless([[text] for text in data] if is_flat else list(data), report)
+            return self._of_table(table, report, {"text": ",".join(table.columns), **parameters})
+        if (array := self._only_input(data)) is not None:
+            return self._of_arrays({self.inputs[0].name: array})
+        if not self.columns:
+            raise Refused(f"pass a dict with an array for each input of the model: {describe(self.inputs)}")
+        rows = list(data)
+        if is_flat:
+            rows = [[cell] for cell in rows] if len(self.columns) == 1 else [rows]
+        return self._of_table(objects.headerless(rows, report), report, parameters)
+
+    def _only_input(self, data: Any) -> np.ndarray | None:
+        """The data as the tensor of the only input; None if they can only be the cells of raw rows."""
+        if len(self.inputs) != 1:
+            return None
+        only = self.inputs[0]
+        if not self.columns:
+            return objects.array(data, only)
+        if only.dtype == "string" or len(self.columns) == only.width:  # each value is a cell, and has its rules
+            return None
+        try:
+            array = objects.array(data, only)
+        except Refused:
+            return None
+        return array if array.dtype.kind in "fiub" and array.shape[-1] == only.width else None
+
+    def _made_up(self, wanted: Tensor) -> np.ndarray:
+        """A row of values that the certificate states, or else of zeros or empty texts."""
+        free = _TRIAL_PIXELS if self.takes == "images" else _TRIAL_SIZE
+        shape = [size or (free if axis else 1) for axis, size in enumerate(wanted.shape)]
+        blank = "" if wanted.dtype == "string" else 0
+        stated = (self._rules.get("valid_values") or {}).get(wanted.name) or [blank]
+        values = [value if isinstance(value, str) == isinstance(blank, str) and value else blank for value in stated]
+        array = np.resize(np.array(values), shape)
+        return fitted(array if "int" not in wanted.dtype else np.ceil(array), wanted)
+
+
+def _columns(reader: Reader, inputs: Sequence[Tensor]) -> dict[str, str]:
+    """The kind of each column that the model knows by name."""
+    if reader.encoding:
+        return {one["column"]: encoding.kind_of(one) for one in reader.encoding}
+    if reader.text_columns():
+        return {rule["column"]: _kind(rule) for rule in reader.texts[inputs[0].name] if "column" in rule}
+    if any(one.width != 1 or not one.shape for one in inputs):
+        return {}
+    rules = {one.name: (reader.texts.get(one.name) or [{}])[0] for one in inputs if one.dtype == "string"}
+    return {one.name: _kind(rules[one.name]) if one.name in rules else "numbers" for one in inputs}
+
+
+def _kind(rule: Mapping[str, Any]) -> str:
+    """The kind of a column that the model takes as strings."""
+    if rule.get("dates"):
+        return "dates"
+    return "categories" if rule else "texts"

@@ -1,0 +1,175 @@
+"""Finds the texts in a table or a list.
+
+Texts need their own rules: a comma may belong to a sentence, and a header can't be recognised by the numbers below it.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data.files import charsets, delimited, formats
+from polyshare.data.files.header import Expected
+from polyshare.data.files.sources import Source, naming
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.table import Table, key, texts
+
+_PAIRS = (
+    ("question", "context"), ("text", "text_pair"), ("sentence1", "sentence2"), ("premise", "hypothesis"),
+    ("question1", "question2"), ("query", "passage"), ("query", "document"), ("question", "passage"),
+)  # fmt: skip
+_NAMES = ("text", "sentence", "review", "prompt")  # of a column of texts
+_NAME = re.compile(r"(?!.{41})(\S+ ){0,2}\S*(?<![.!?。！？])")  # of any column: up to three words, and no sentence
+_SEPARATOR = re.compile(r'\t|[;|,](?=\S| +")')  # in a sentence, a space follows
+_OTHER_FORMAT = re.compile(rb'PAR1|PK\x03\x04|\xd0\xcf|version https|\W*\{\s*"|\W*<(?i:!doctype|html|\?xml)')
+_NO_SEPARATOR = "\x1f"  # no text contains it, so each line is one cell
+_HEAD_LINES = 20  # read to guess the layout
+_SAMPLED_CELLS = 1000  # of each column
+_BYTES_PER_WORD = 50  # some scripts have no spaces, so bytes count too
+_SHORT_TEXT = 3  # words; such a column probably has labels
+
+
+def read(source: Source, options: Options, report: Report, stated: str | None, most: int | None) -> Iterable[Table]:
+    return [_read(source, options, report, stated, most)]
+
+
+def _read(source: Source, options: Options, report: Report, stated: str | None, most: int | None) -> Table:
+    """The table in a file; `stated` are the columns that the user named. Raises Unreadable."""
+    known = _known_names(stated)
+    data, expected = source.read(), Expected()
+    if not (options.separator or _OTHER_FORMAT.match(bytes(data[:100]))):
+        with naming(source.name):
+            text = charsets.utf8(source.name, data, options.charset, report, partial=False)
+            if "json" in source.suffix and re.match(rb'\s*\[\s*"', bytes(text[:100])):
+                return _list(source, enumerate(json.loads(bytes(text)), 1), most)
+        numbered = itertools.islice(enumerate(delimited.lines(source.name, text), 1), options.skip, None)
+        lines = ((number, line.rstrip("\r\n")) for number, line in numbered if line.strip())
+        numbered_head = list(itertools.islice(lines, _HEAD_LINES))
+        if not numbered_head:
+            raise Unreadable(f"{source.name} is empty")
+        head = [line for _, line in numbered_head]
+        if names := _known_header(head, known):
+            expected = Expected(names=names)
+        elif _is_list(source, options, head):
+            return _list(source, itertools.chain(numbered_head, lines), most)
+        elif not _has_columns(head):
+            options, expected = replace(options, separator=_NO_SEPARATOR), Expected(texts=True)
+    table = formats.read(source, options, report, expected, most=most)
+    if _is_header_guessed(table, source, options) and known.isdisjoint(map(key, table.columns)):
+        if not all(map(_NAME.fullmatch, table.columns)):
+            report.notice(f"{source.name} has no header (--param header=true)")
+            return formats.read(source, replace(options, header=False), report, expected, most=most)
+        report.notice(f"the first line of {source.name} is read as its header (--param header=false)")
+    return table
+
+
+def columns(table: Table, stated: str | None, task: str, report: Report) -> list[str]:
+    """The column with the texts, or the two with pairs."""
+    counts = _column_counts(task)
+    if stated:
+        return _stated_columns(table, stated, counts)
+    sizes = _text_sizes(table)
+    names = _usual_columns(table, sizes, counts)
+    if not names:
+        if 1 not in counts:
+            raise Unreadable(f"{table.file} needs the columns question and context; it has {listed(table.columns)}")
+        if not sizes:
+            raise Unreadable(f"{table.file} needs a column of texts; it has {listed(table.columns)}")
+        names = [max(sizes, key=sizes.__getitem__)]
+    if len(table.columns) > 1:
+        report.notice(f"{table.file}: the texts are in column {' and '.join(map(repr, names))} (--param text=…)")
+    others = [name for name in sizes if name not in names]
+    if task != "score":
+        others = [name for name in others if sizes[name] > _SHORT_TEXT]
+    if others:
+        report.warn(f"{table.file}: column {listed([repr(name) for name in others])} has texts too, and is not used")
+    return names
+
+
+def _known_names(stated: str | None) -> set[str]:
+    """The usual names of columns of texts and the names that the user stated, in the form for comparing."""
+    names = [*_NAMES, *itertools.chain(*_PAIRS)]
+    if stated:
+        names += stated.split(",")
+    return set(map(key, names))
+
+
+def _cells(line: str) -> list[str]:
+    return [cell.strip(' "') for cell in re.split(r"[\t;|,]", line)]
+
+
+def _known_header(head: list[str], known: set[str]) -> list[str]:
+    """The names in the first line that looks like a header and contains a known name; empty if there is none."""
+    for position, row in enumerate(map(_cells, head)):
+        can_be_header = len(row) > 1 or position == 0
+        if can_be_header and all(map(_NAME.fullmatch, row)) and known & set(map(key, row)):
+            return [name for name in row if name]
+    return []
+
+
+def _is_list(source: Source, options: Options, head: list[str]) -> bool:
+    """Whether a file without a known header is plain text, with one sample on each line."""
+    return source.suffix == ".txt" and not options.header and not all("\t" in line for line in head)
+
+
+def _has_columns(head: list[str]) -> bool:
+    """Whether most lines contain a separator, or the first line lists several identifiers."""
+    separated = sum(bool(_SEPARATOR.search(line)) for line in head)
+    if 2 * separated > len(head):
+        return True
+    first = _cells(head[0])
+    return len(first) > 1 and all(map(str.isidentifier, first))
+
+
+def _is_header_guessed(table: Table, source: Source, options: Options) -> bool:
+    """Whether the reader took the first line as a header, although neither the format nor the user says so."""
+    is_header_optional = bool(table.separator) or "xls" in source.suffix
+    return table.has_header and options.header is None and is_header_optional
+
+
+def _column_counts(task: str) -> tuple[int, ...]:
+    """The numbers of texts that a sample of this task can have."""
+    if task == "question-answering":
+        return (2,)
+    if task in ("classification", "score"):
+        return (1, 2)
+    return (1,)
+
+
+def _stated_columns(table: Table, stated: str, counts: tuple[int, ...]) -> list[str]:
+    wanted = [stated] if table.find(stated) else stated.split(",")  # a name can contain a comma
+    names = [table.need(name.strip()) for name in wanted]
+    if len(names) not in counts:
+        raise Unreadable(f"text={stated}: the model takes {' or '.join(map(str, counts))} columns")
+    return names
+
+
+def _text_sizes(table: Table) -> dict[str, float]:
+    """The mean number of words in each column that has letters or is empty."""
+    sizes = {}
+    for name, cells in table.columns.items():
+        first = texts(cells[:_SAMPLED_CELLS]).to_pylist()
+        if not any(first) or any(character.isalpha() for cell in first for character in cell):
+            sizes[name] = sum(len(cell.split()) + len(cell.encode()) / _BYTES_PER_WORD for cell in first) / len(first)
+    return sizes
+
+
+def _usual_columns(table: Table, sizes: dict[str, float], counts: tuple[int, ...]) -> list[str]:
+    """The first pair of columns, or else single column, that has a usual name and contains texts."""
+    for usual in (*_PAIRS, *zip(_NAMES)):
+        names = [table.find(name) or "" for name in usual]
+        if len(names) in counts and sizes.keys() >= set(names):
+            return names
+    return []
+
+
+def _list(source: Source, lines: Iterable[tuple[int, str]], most: int | None) -> Table:
+    numbers, cells = zip(*itertools.islice(lines, most), strict=True)
+    return Table(source.name, {"0": pa.chunked_array([cells], pa.string())}, np.array(numbers), _NO_SEPARATOR, False)
