@@ -123,7 +123,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) pyproject.toml --all-extras --group dev -o requirements/dev.txt
 	$(LOCK) -c requirements/dev.txt --group setup -o requirements/setup.txt
 	$(LOCK) -c requirements/dev.txt --group programs -o requirements/programs.txt
-	$(LOCK) -c requirements/dev.txt pyproject.toml --extra embedded -o requirements/embedded.txt
+	$(LOCK) -c requirements/dev.txt pyproject.toml --extra embedded --extra predict -o requirements/embedded.txt
 	$(LOCK) pyproject.toml --all-extras --group bench -o requirements/bench.txt
 	$(LOCK) --no-deps --group data -o requirements/data.txt
 	$(LOCK) --group original -o requirements/original.txt

@@ -23,9 +23,7 @@ class Link:
     def __post_init__(self) -> None:
         is_ours = self.path.is_symlink() and self.path.readlink().parent == Path(self.copies.name)
         if os.path.lexists(self.path) and not is_ours:
-            raise Conflict(
-                f"{self.path} exists, and --watch needs its place for a link: remove it, or choose another -o"
-            )
+            raise Conflict(f"{self.path} exists, but --watch puts a link there: remove it, or choose another -o")
 
     @property
     def copies(self) -> Path:
