@@ -89,6 +89,9 @@ test-podman: setup-dev  ## jobs in podman or docker, also in place of bubblewrap
 test-inboxes: setup-dev .make/azurite  ## inboxes of every cloud, Azure's on Azurite (npm)
 	$(BIN)/pytest -rs tests/ports/test_inbox.py
 
+test-arm64: .make/dev  ## the client, the verifier and predictions on arm64, under emulation (needs qemu-user-static and mmdebstrap)
+	$(BIN)/pytest -rs --timeout 1800 tests/arm64
+
 test-cluster: setup-dev  ## jobs on the cluster that KUBECONFIG names; says what is missing (tests/cluster/conftest.py)
 	$(BIN)/pytest -rs tests/cluster
 
@@ -229,4 +232,4 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 -include contracts/contracts.mk
 .PHONY: help setup setup-dev demo demo-polyglot lint coverage bench generate onnxruntime images lock lock-environment test test-slow \
   test-exhaustive test-translation test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
-  test-inboxes test-cluster test-platform test-upgrade test-images
+  test-inboxes test-arm64 test-cluster test-platform test-upgrade test-images

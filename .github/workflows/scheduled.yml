@@ -26,6 +26,7 @@ jobs:
           - test-keycloak test-podman
           - test-images TESTS="-k 'torch or tensorflow'"
           - test-images TESTS="-k 'not torch and not tensorflow'"
+          - test-arm64
           - test-simulation
           - test-faults
     steps:
@@ -35,4 +36,6 @@ jobs:
       - uses: ./.github/actions/runner
       - if: contains(matrix.make, 'test-podman')
         run: sudo apt-get update && sudo apt-get install -y busybox-static
+      - if: contains(matrix.make, 'test-arm64')
+        run: sudo apt-get update && sudo apt-get install -y qemu-user-static mmdebstrap debian-archive-keyring
       - run: make --keep-going ${{ matrix.make }}

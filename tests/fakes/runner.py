@@ -194,6 +194,9 @@ def perform(action: str, parameters: Mapping[str, Any], inputs: Mapping[str, byt
         state.update(name.encode() + b"\0" + hashlib.sha256(inputs[name]).digest())
     if action == "train":
         return {"model.bin": state.digest(), "signature.json": b'{"framework":"fake"}'}
+    given = {name.rpartition("/")[2]: data for name, data in inputs.items()}
+    if "certificate.json" in given:  # a model that is a real translation already
+        return {name: given[name] for name in ("model.onnx", "certificate.json")}
     return {"model.onnx": b"onnx" + state.digest(), "certificate.json": b'{"verdict":"agrees"}'}
 
 

@@ -82,6 +82,12 @@ def test_the_best_trial_of_a_search_gets_the_alias(machine: Machine) -> None:
     assert chosen["metric validation accuracy"] == max(scores) > min(scores)
 
 
+def test_a_recall_reaches_a_fleet_also_after_an_outage(machine: Machine) -> None:
+    lines = run(machine, "python", "fleet.py", folder="examples").splitlines()
+    assert lines[-3].split()[-3:] == ["stopped", "local/pump@1", "local/pump@2"]
+    assert lines[-2].split()[-3:] == ["stopped", "local/pump@1", "stopped"]
+
+
 @pytest.mark.exhaustive
 def test_a_model_of_the_hub_is_fine_tuned_translated_and_verified(machine: Machine) -> None:
     shown = run(machine, "sh", "examples/text_classifier/run.sh")

@@ -1,5 +1,6 @@
 """The wheel, installed into a clean environment outside the checkout. Needs a package index."""
 
+import json
 import os
 import re
 import subprocess
@@ -9,6 +10,8 @@ from pathlib import Path
 
 import httpx
 import pytest
+
+from tests.support.served_model import LABELS, REF, ROWS, late_registry, served
 
 ROOT = Path(__file__).parents[2]
 UV = ROOT / ".venv/bin/uv"
@@ -82,6 +85,20 @@ def test_without_extras_the_client_works_and_other_commands_name_their_extra(whe
     assert "run a registry on this machine" in user.polyshare("--help")
     assert "polyshare login" in user.polyshare("list", expect=2)
     assert "pip install 'polyshare[embedded]'" in user.polyshare("up", expect=2)
+
+
+def test_the_extra_predict_loads_runs_and_serves_without_the_packages_of_a_registry(wheel, tmp_path):
+    user, python = Installed(tmp_path, wheel, "[predict]"), tmp_path / "venv/bin/python"
+    assert not {"uv", "sqlalchemy", "boto3", "pandas"} & {path.name for path in tmp_path.glob("venv/lib/*/*/*")}
+    with late_registry(tmp_path) as late:
+        user.environ |= late.environ | {"PATH": str(python.parent)}
+        program = f"import polyshare; print(polyshare.load({REF!r}).predict({ROWS}).outputs['label'].tolist())"
+        assert subprocess.check_output([python, "-c", program], env=user.environ, text=True) == f"{LABELS}\n"
+        (tmp_path / "rows.json").write_text(json.dumps(ROWS))
+        user.polyshare("run", REF, "--input", "rows.json", "--keep", "town", "--output", "found.jsonl")
+        assert [json.loads(line)["label"] for line in (tmp_path / "found.jsonl").read_text().splitlines()] == LABELS
+        with served(user.environ, REF, python=python) as server:
+            assert [row["label"] for row in server.http.post("/predict", json=ROWS).json()["predictions"]] == LABELS
 
 
 def test_the_embedded_extra_runs_a_registry(wheel: Path, tmp_path: Path) -> None:

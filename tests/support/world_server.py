@@ -25,7 +25,8 @@ class WorldServer(HttpWorld):
         folder.mkdir(exist_ok=True)
         super().__init__(folder, seed=folder)
         self.downloaded = 0  # bytes from the store
-        owner, lock = self, threading.Lock()
+        self.lock = threading.Lock()  # for tests that change the world while clients run
+        owner = self
 
         class Handler(QuietHandler):
             protocol_version = "HTTP/1.1"
@@ -33,7 +34,7 @@ class WorldServer(HttpWorld):
 
             def do_GET(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length") or 0))
-                with lock:
+                with owner.lock:
                     answer = owner._store_answer if self.path.startswith(_STORE) else owner._function_answer
                     status, data = answer(self, body)
                 self.send_response(status)

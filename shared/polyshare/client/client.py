@@ -636,7 +636,7 @@ class Client:
         hardware = Hardware(provider, options or {}, allow_cpu, threads)
         return load_from(self._connection, model, Policy(max_age, allow_revoked), hardware)
 
-    def predict(self, model: str | PathLike[str], data: Any, **parameters: str) -> Answers:
+    def predict(self, /, model: str | PathLike[str], data: Any, **parameters: str) -> Answers:
         """Load a model and predict once. To predict several times, keep the result of `load`.
 
         Args:

@@ -20,7 +20,7 @@ from opentelemetry.trace import get_current_span
 
 _SECRETS = re.compile(
     r"(?P<before>\b(?:bearer|basic)\s+|[?&]x-amz-(?:signature|credential|security-token)=|\b(?:password|token|secret)=|"
-    r"://[^/\s:@]*:)(?P<secret>[^\s&'\"@]+)",
+    r"://[^/\s:@]*:(?!\d{1,5}(?:[/\s]|$)))(?P<secret>[^\s&'\"@]+)",  # a password, but not a port
     re.IGNORECASE,
 )
 _about: ContextVar[Mapping[str, str]] = ContextVar("about", default=MappingProxyType({}))

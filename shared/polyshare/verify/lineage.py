@@ -38,9 +38,8 @@ class Ancestor:
         at = "0x" + self.address.hex()
         if isinstance(self.record, str):
             return at
-        return (
-            f"{self.record.kind.label.replace('_', ' ')} {proven_name(self.shown, self.record) if self.shown else at}"
-        )
+        name = proven_name(self.shown, self.record) if self.shown else at
+        return f"{self.record.kind.label.replace('_', ' ')} {name}"
 
     @property
     def is_revoked(self) -> bool:

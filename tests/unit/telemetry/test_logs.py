@@ -124,6 +124,11 @@ def test_credentials_in_third_party_messages_are_redacted(text: str, hidden: str
     assert "***" in cleaned
 
 
+def test_port_is_not_taken_for_a_password() -> None:
+    text = "http://127.0.0.1:8000 and http://registry:80/acme/late@1"
+    assert logs.without_secrets(text) == text
+
+
 def test_terminal_log_format_is_plain_text() -> None:
     record = logging.LogRecord("polyshare", logging.INFO, "", 0, "GET %s", ("/",), None)
     record.fields = {"status": 200}

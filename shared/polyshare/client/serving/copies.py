@@ -18,6 +18,7 @@ from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, Undecid
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
+from polyshare.verify.freshness import check_freshness, with_freshness
 from polyshare.verify.lineage import proven_name
 
 
@@ -33,7 +34,9 @@ class Policy:
     allow_revoked: bool = False  # accept revoked sources
 
     def is_too_old(self, proven_at: float) -> bool:
-        return self.max_age is not None and time.time() - proven_at > self.max_age
+        if self.max_age is None:
+            return False
+        return check_freshness(proven_at, self.max_age, time.time()).outcome != Outcome.PROVEN
 
     def refuse_revoked(self, name: str, report: Report) -> None:
         """Raises Revoked, even if the registry's revocation is not on the ledger yet."""
@@ -89,13 +92,9 @@ class Registry:
 
         It needs only the ledger, so a recall also reaches a copy whose asset is erased, or no longer shared.
         """
-        report = verify_document(
-            LocalFiles(copy.document, ()),
-            self.trust_root(),
-            source=proof_source(self.connection),
-            allow_revoked=self.policy.allow_revoked,
-            max_age=self.policy.max_age,
-        )
+        files, source = LocalFiles(copy.document, ()), proof_source(self.connection)
+        report = verify_document(files, self.trust_root(), source=source, allow_revoked=self.policy.allow_revoked)
+        report = with_freshness(report, self.policy.max_age)
         self.policy.refuse_revoked(copy.version, report)
         if report.verdict != "verified" or report.time is None:
             return copy

@@ -106,9 +106,7 @@ def _data(model: Model, arrays: dict[str, np.ndarray]) -> Any:
         return arrays
     for name, array in arrays.items():
         if array.shape[1:] not in ((), (1,)):
-            raise Invalid(
-                f"input {name[:100]!r} is a column, so its shape is [rows], not {list(array.shape)}"
-            )
+            raise Invalid(f"input {name[:100]!r} is a column, so its shape is [rows], not {list(array.shape)}")
     return {name: array.ravel().tolist() for name, array in arrays.items()}
 
 

@@ -53,14 +53,15 @@ def run(listener: socket.socket, current: Callable[[], Model], token: str) -> No
         limit_concurrency=_MOST_CONNECTIONS,
         timeout_graceful_shutdown=_SHUTDOWN_SECONDS,
     )
-    for number in (signal.SIGTERM, signal.SIGINT):  # uvicorn raises the signal again when it ends
-        signal.signal(number, lambda *_: None)
+    server = uvicorn.Server(config)
+    for number in (signal.SIGTERM, signal.SIGINT):  # also before uvicorn's start, and when it raises the signal again
+        signal.signal(number, server.handle_exit)
     listener.listen()
     host, port = listener.getsockname()[:2]
     _log.info("listening on http://%s:%d", f"[{host}]" if ":" in host else host, port)
     if not token and not ipaddress.ip_address(host).is_loopback:
         _log.warning("anyone who reaches this address can use the model: set POLYSHARE_SERVE_TOKEN to require a token")
     try:
-        uvicorn.Server(config).run([listener])
+        server.run([listener])
     finally:
         telemetry.close()

@@ -1,0 +1,11 @@
+import pytest
+
+from tests.support.served_model import late_registry
+
+
+@pytest.fixture
+def late(tmp_path, monkeypatch):
+    with late_registry(tmp_path) as registry:
+        for name, value in registry.environ.items():
+            monkeypatch.setenv(name, value)
+        yield registry

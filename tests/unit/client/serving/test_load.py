@@ -1,0 +1,59 @@
+"""polyshare.load gives only a verified translation, from the registry or from a folder."""
+
+import pandas as pd
+import pytest
+
+import polyshare
+from polyshare.cli import main
+from polyshare.client import Client, Profile
+from tests.support.served_model import LABELS, PROBABILITIES, REF, ROWS
+
+
+def test_alias_is_loaded_once_from_the_store_and_predicts_raw_rows(late):
+    model = polyshare.load(REF)
+    assert (model.version, model.contract) == ("acme/late@1", late.versions[1].address)
+    answers = model.predict(pd.DataFrame(ROWS))
+    assert answers.outputs["probabilities"] == pytest.approx(PROBABILITIES, abs=1e-14)
+    assert [row["label"] for row in answers.records()] == LABELS
+
+    downloaded = late.server.downloaded
+    assert polyshare.load(REF).predict(ROWS[0]).outputs["label"].tolist() == LABELS[:1]
+    assert late.server.downloaded == downloaded
+
+    with pytest.warns(UserWarning, match="unknown text"):
+        model.predict(ROWS[0] | {"town": "Graz"})
+    with pytest.raises(polyshare.Invalid, match="row 2, column 'weight'"):
+        model.predict([ROWS[0], ROWS[1] | {"weight": "heavy"}])
+    pd.DataFrame(ROWS).to_csv(late.home / "rows.csv", index=False)
+    assert Client().predict(REF, str(late.home / "rows.csv")).outputs["label"].tolist() == LABELS
+
+
+def test_what_is_not_verified_is_refused(late):
+    with pytest.raises(polyshare.Invalid, match="is a dataset"):
+        polyshare.load("acme/parcels")
+    with pytest.raises(polyshare.Misconfigured, match="no ledger is pinned"):
+        Client(Profile(late.profile.url, late.profile.token)).load(REF)
+    with pytest.raises(polyshare.Invalid, match="CUDAExecutionProvider"):
+        polyshare.load(REF, provider="cuda")
+    late.revoke(1)
+    with pytest.raises(polyshare.Conflict, match="acme/late@1 is revoked: backdoor"):
+        polyshare.load(REF, allow_revoked=True)
+    late.govern("revoke", late.dataset.id, {"reason": "poisoned"})
+    with pytest.raises(polyshare.Conflict, match="revoked source, dataset acme/parcels@1"):
+        polyshare.load("acme/late@2")
+    assert polyshare.load("acme/late@2", allow_revoked=True).version == "acme/late@2"
+
+
+def test_fetched_folder_is_loaded_offline(late, monkeypatch):
+    monkeypatch.chdir(late.home)
+    assert main(["fetch", REF, "--onnx"]) == main(["fetch", REF]) == 0
+    late.server.http.shutdown()
+    model = polyshare.load("late-onnx")
+    assert (model.version, model.predict(ROWS).outputs["label"].tolist()) == ("acme/late@1", LABELS)
+
+    with pytest.raises(polyshare.Invalid, match="polyshare fetch acme/late@1 --onnx"):
+        polyshare.load("late")  # it has a model.onnx that no gate admitted
+    with (late.home / "late-onnx/model.onnx").open("ab") as file:
+        file.write(b"\0")
+    with pytest.raises(polyshare.Mismatch, match=r"model\.onnx"):
+        polyshare.load("late-onnx")
