@@ -182,7 +182,7 @@ def verify_document(
     proof, block = newest
     state = ProvenState(proof, block.header)
     if steps.check_ledger(state.asset):
-        steps.check_since(state)
+        steps.check_since(state, block.time)
     return Report(
         path,
         tuple(steps.checks),

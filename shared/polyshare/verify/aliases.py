@@ -12,7 +12,7 @@ from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.moves import move_address, statement_of
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState
-from polyshare.verify.report import ALIAS, ALIAS_SIGNED, Check, Outcome
+from polyshare.verify.report import ALIAS, ALIAS_SIGNED, Check, Outcome, minute
 from polyshare.verify.signature import describe_signer, signing_key
 
 
@@ -28,12 +28,14 @@ def check_move(document: AssetDocument, move: SealedMove, signers: Mapping[str, 
         yield Check(ALIAS_SIGNED, Outcome.OPEN, "nobody signed the move", needed=False)
 
 
-def check_alias(move: SealedMove, state: ProvenState, pinned: TrustRoot) -> Check:
-    """The claim `alias`."""
+def check_alias(move: SealedMove, state: ProvenState, pinned: TrustRoot, time: int) -> Check:
+    """The claim `alias`, as of the proof's `time`."""
     try:
         outcome, detail = _standing(move, state, pinned)
     except (Invalid, Mismatch):  # such as a proof from an earlier release
         outcome, detail = Outcome.OPEN, f"the proof doesn't show move {move.number} of {move.reference}"
+    if outcome == Outcome.PROVEN:
+        detail += f" as of {minute(time)}"
     return Check(ALIAS, outcome, detail, needed=False)
 
 
@@ -45,4 +47,4 @@ def _standing(move: SealedMove, state: ProvenState, pinned: TrustRoot) -> tuple[
         return Outcome.REFUTED, f"{named} is not the move that followed the one before it"
     if any(state.successor(address)):
         return Outcome.REFUTED, f"{move.reference} has moved on since it pointed to this version (move {move.number})"
-    return Outcome.PROVEN, f"{move.reference} points to this version (move {move.number}); no later move exists"
+    return Outcome.PROVEN, f"{move.reference} points to this version (move {move.number}), with no later move"

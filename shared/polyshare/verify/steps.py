@@ -77,11 +77,11 @@ class Steps:
             self.add("ledger", Outcome.REFUTED, f"the proof is malformed: {error.message}")
         return False
 
-    def check_since(self, state: ProvenState) -> None:
-        """Step 11."""
+    def check_since(self, state: ProvenState, time: int) -> None:
+        """Step 11. `time` is that of the proof."""
         self._guard("newest", lambda: self._newest(state))
         self._guard("reproduced", lambda: self._reproduced(state))
-        self._alias(state)
+        self._alias(state, time)
 
     def count_revocations(self, read: Read) -> tuple[int, int]:
         """The revocations of the asset, and of its sources, that a proof shows."""
@@ -255,11 +255,11 @@ class Steps:
         assert self.pinned is not None
         self.checks += check_attestations(self.document, state.attestations(self._address), self.pinned.signers)
 
-    def _alias(self, state: ProvenState) -> None:
+    def _alias(self, state: ProvenState, time: int) -> None:
         assert self.pinned is not None
         is_forged = any(check.name == ALIAS for check in self.checks)
         if self.document.alias is not None and not is_forged:
-            self.checks.append(check_alias(self.document.alias.move, state, self.pinned))
+            self.checks.append(check_alias(self.document.alias.move, state, self.pinned, time))
 
     @property
     def _address(self) -> bytes:

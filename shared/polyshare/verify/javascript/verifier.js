@@ -82,11 +82,11 @@ export function verify(given, trust, files, listing = null, { partial = false, a
         aside('newest', () => checkNewest(document, trust, state))
         aside('reproduced', () => checkAttestations(document, trust.signers ?? {}, state))
         const isForged = checks.some(({ name }) => name === 'alias')
-        if (document.alias && !isForged) aside('alias', () => checkAlias(document.alias.move, trust, state))
+        if (document.alias && !isForged) aside('alias', () => checkAlias(document.alias.move, trust, state, block.time))
       }
     }
   }
-  const time = block && new Date(block.time * 1000).toISOString().slice(0, 16).replace('T', ' ') + ' UTC'
+  const time = block && minute(block.time)
   const claims = claimsOf(document, checks, time, ancestors)
   const verdict = verdictOf(checks)
   const isRefuted = (name) => checks.some((check) => check.name === name && check.outcome === 'refuted')
@@ -126,6 +126,8 @@ export async function hash(file) {
   for (let at = 0; at < file.size; at += 2 ** 24) digest.update(new Uint8Array(await file.slice(at, at + 2 ** 24).arrayBuffer()))
   return hex(digest.digest())
 }
+
+const minute = (seconds) => new Date(seconds * 1000).toISOString().slice(0, 16).replace('T', ' ') + ' UTC'
 
 function verdictOf(checks) {
   const needed = (outcome) => checks.filter((check) => check.needed && check.outcome === outcome)
@@ -544,7 +546,7 @@ function checkMove({ alias: { move }, organisation, name, address }, signers, ad
 }
 
 /** Whether a move is on the ledger, and no later one supersedes it. */
-function checkAlias(move, trust, state) {
+function checkAlias(move, trust, state, time) {
   const { reference, number, previous } = move
   const named = `move ${number} of ${reference}`
   const address = addressOf(moveRecord(move), trust)
@@ -556,7 +558,7 @@ function checkAlias(move, trust, state) {
   } catch {
     return ['open', `the proof doesn't show ${named}`]
   }
-  return ['proven', `${reference} points to this version (move ${number}); no later move exists`]
+  return ['proven', `${reference} points to this version (move ${number}), with no later move as of ${minute(time)}`]
 }
 
 const moveStatement = ({ reference, asset, previous, salt }) => utf8(canonical({ schema: 'polyshare/alias/1', reference, asset, previous, salt }))
