@@ -32,7 +32,7 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
     from polyshare.client.trust.reproduce import reproduce as repeat
 
     with out.client() as client:
-        document = client.document(ref)
+        document = client.checked_document(ref, proven=False)
         try:
             found = repeat(client, document, Layout.find().environments, lambda text: out.note(text.rstrip("\n")))
         except Unavailable as error:

@@ -108,7 +108,7 @@ def _add_packages(job: LocalJob, request: RegisterModel, file: Path, progress: P
 def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> None:
     inputs = request.inputs if request.dataset is None else {"dataset": request.dataset, **request.inputs}
     for role, ref in inputs.items():
-        document = client.document(ref)
+        document = client.checked_document(ref, proven=False)
         if role == "dataset" and document.kind != "dataset":
             raise Invalid(f"{ref} is not a dataset")
         if not request.allow_revoked:
