@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from pathlib import Path
 
@@ -59,3 +60,27 @@ def test_proof_does_not_replace_the_list_of_a_fetched_folder(stack: Machine, tmp
         refused = stack.polyshare("prove", "local/proven-packs@2", "-o", str(tmp_path / "copy/2.proof"), expect=1)
         assert "is a fetched folder" in refused.stderr
         assert client.verify(tmp_path / "copy").verdict == "verified"
+
+
+def test_alias_is_proven_and_an_idle_ledger_stays_fresh(stack: Machine, tmp_path: Path) -> None:
+    def claims(*arguments: str) -> dict[str, str]:
+        report = stack.json("verify", str(tmp_path / "copy"), *arguments)
+        assert report["verdict"] == "verified"
+        return {claim["name"]: claim["outcome"] for claim in report["claims"]}
+
+    with stack.client() as client:
+        for number in (1, 2):
+            (tmp_path / "a.txt").write_text(f"followed {number}")
+            client.add_dataset(tmp_path / "a.txt", name="followed")
+        for number in (1, 2, 1):
+            client.set_alias(f"local/followed@{number}", "production")
+        stack.polyshare("fetch", "local/followed@production", "-o", str(tmp_path / "copy"), "--max-age", "30s")
+        assert claims("--offline", "--max-age", "1min").items() >= {"alias": "proven", "fresh": "proven"}.items()
+        client.set_alias("local/followed@2", "production")
+        assert client.checked_document("local/followed@production").version == 2
+        assert claims()["alias"] == "refuted"
+        (tmp_path / "node.json").write_text(json.dumps({**client.profile.ledger, "log": None}))
+        assert claims("--rpc", client.profile.rpc, "--trust", str(tmp_path / "node.json"))["alias"] == "refuted"
+        time.sleep(3)
+        assert client.checked_document("local/followed@production", max_age=2.9).version == 2
+    stack.polyshare("verify", str(tmp_path / "copy"), "--offline", "--max-age", "2s", expect=2)

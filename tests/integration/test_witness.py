@@ -12,13 +12,15 @@ from pathlib import Path
 import httpx
 import pytest
 
+from polyshare.api import LedgerProof, SealedHeader
 from polyshare.errors import Undecided
 from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
 from polyshare.ledger.embedded.witness import Signer, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
-from tests.support.http_server import free_port
+from tests.fakes.ledger_state import header_of
+from tests.support.http_server import free_port, running
 from tests.support.ledger_world import Assets, Chain, chain
 from tests.support.paths import ROOT
 
@@ -147,3 +149,26 @@ def test_requests_that_are_not_checkpoints_are_refused(tmp_path: Path) -> None:
     assert httpx.post(url + "/add-checkpoint", content=b"x" * 70_000).status_code == 413
     assert httpx.post(url + "/else", content=b"").status_code == 404
     server.shutdown()
+
+
+def test_idle_log_is_dated_by_its_witness_without_growing(tmp_path: Path) -> None:
+    log, header, now = HeaderLog(tmp_path / "log"), header_of(bytes(32), 1, 1000), int(time.time())
+    signer = Signer(tmp_path / "witness", "witness.example/w1", [log.key])
+    signed = tmp_path / "witness" / f"{log.key.key.hex()}.json"
+
+    def vouched_at(at: int, finality: Log | None = None) -> int:
+        proof = LedgerProof(block=SealedHeader(header), log=log.prove(header, newest_at=at), nodes=[])
+        assert proof.log.index == 0
+        return check_block(proof, TrustRoot(1, bytes(20), {}, finality or log.trust())).time
+
+    with running(serve(signer, "127.0.0.1", 0)) as url:
+        log.set_witnesses([Witness(url, signer.key)])
+        assert now <= vouched_at(now) < now + 5
+        signed.unlink()
+        vouched_at(now + 1)
+        log.prove(header)
+        assert not signed.exists(), "the witness is not asked for every proof"
+        renewed = vouched_at(now + 3600)
+        assert signed.exists()
+    assert vouched_at(now + 7200) == renewed < now + 10, "a silent witness's signature stays, and gets old"
+    assert vouched_at(now + 7200, Log(log.key.text)) == now + 7200

@@ -23,6 +23,7 @@ def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path:
         assert done.returncode == 0, done.stdout + done.stderr
         assert "identical" in done.stdout.splitlines()
         check_signed_training(client)
+        check_aliases(server, client)
 
 
 def check_signed_training(client: Machine) -> None:
@@ -33,3 +34,15 @@ def check_signed_training(client: Machine) -> None:
     client.polyshare("model", "add", *training, "--sign", "key", "--follow")
     client.polyshare("fetch", "local/signed", "-o", "signed")
     assert client.json("verify", "signed")["verdict"] == "verified"
+
+
+def check_aliases(new: Machine, old: Machine) -> None:
+    """Moves are records that the old client doesn't know."""
+    listed = old.json("list")
+    old.polyshare("alias", "set", "local/signed@1", "production")
+    new.polyshare("alias", "set", "local/signed@1", "production", "--sign", "key")
+    old.polyshare("fetch", "local/signed@production", "-o", "by-old")
+    new.polyshare("fetch", "local/signed@production", "-o", "by-new", "--max-age", "1min")
+    assert old.json("verify", "by-old")["verdict"] == old.json("verify", "by-new", "--offline")["verdict"] == "verified"
+    assert old.json("list") == listed
+    old.polyshare("audit-ledger")

@@ -128,7 +128,8 @@ def test_assets_have_their_files_and_verify(registry: Registry, tmp_path: Path) 
     check_assets(registry.new, registry.new.home / "fetched", tmp_path)
     assert registry.new.json("check")["damage"] == []
     with registry.new.client() as client:
-        assert len(client.checked_document("local/forest@production").attestations) == 1
+        wait_until(lambda: client.document("local/forest@production").alias is not None)
+        assert len(client.checked_document("local/forest@production", max_age=60).attestations) == 1
 
 
 def test_old_proofs_verify_with_the_old_trust_root(registry: Registry) -> None:

@@ -104,6 +104,7 @@ class Client:
             self._revoke,
             self._attest,
             self._erase,
+            self._move_alias,
         )
         self._register_dataset()
         for _ in range(self._random.randint(1, 4)):
@@ -304,6 +305,11 @@ class Client:
             machine = {"number": str(asset.attested)}
             if self._govern(asset, "attest", {"outcome": "MATCH", "machine": machine}):
                 asset.attested += 1
+
+    def _move_alias(self) -> None:
+        for _ in range(3):
+            for asset in self._some_of_mine():
+                self._govern(asset, "alias", {"alias": "production"})
 
     def _erase(self) -> None:
         for asset in self._some_of_mine():

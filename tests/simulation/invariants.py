@@ -10,6 +10,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import (
+    aliases,
     assets,
     files,
     inbox_drops,
@@ -83,6 +84,7 @@ class Checked:
             self.transactions = list(connection.execute(sa.select(transactions)))
             self.stages = list(connection.execute(sa.select(stages)))
             self.drops = list(connection.execute(sa.select(inbox_drops)))
+            self.moves = list(connection.execute(sa.select(aliases).order_by(aliases.c.at)))
             self.jobs = list(connection.execute(sa.select(jobs)))
             self.attestations = {asset: attestations_of(connection, asset) for asset in self.rows}
         self.journal: dict[str, list[dict[str, Any]]] = defaultdict(list)
@@ -103,6 +105,7 @@ class Checked:
             self._once,
             self._revocations,
             self._attestations,
+            self._aliases,
             self._erasures,
             self.access,
             self._nonces,
@@ -249,7 +252,7 @@ class Checked:
             above = [*decoded.parents, *([decoded.supersedes] if decoded.supersedes else [])]
             if any(order.get(parent, 1 << 30) > order[address] for parent in above):
                 yield f"0x{address.hex()} was anchored before what it links to"
-        known = {bytes.fromhex(row.address[2:]) for row in self.registered.values()}
+        known = {bytes.fromhex(row.address[2:]) for row in (*self.registered.values(), *self.moves) if row.address}
         for address in order:
             if address not in known:
                 yield f"0x{address.hex()} is on the ledger, and nobody knows it"
@@ -285,6 +288,20 @@ class Checked:
                 yield f"an attestation of {row.id} is not on the ledger"
             if known is not None and row.erased is None and len(made) < known.attested:
                 yield f"an attestation of {row.id} was acknowledged and is gone"
+
+    def _aliases(self) -> Iterator[str]:
+        """The moves of an alias are one chain on the ledger, which ends in the move that the catalogue obeys."""
+        chains: dict[tuple[str, str, str], list[Row]] = defaultdict(list)
+        for move in self.moves:
+            chains[move.organisation, move.name, move.alias].append(move)
+        for key, moves in chains.items():
+            if moves[-1].id is None and self.rows[moves[-1].asset].erased is None:
+                yield f"the newest move of {key} has no record"
+            recorded = [move for move in moves if move.id is not None]
+            if [move.sealed["previous"] for move in recorded] != [None, *(move.address for move in recorded)][:-1]:
+                yield f"the moves of {key} are no chain"
+            if not all(self.ledger.asset(bytes.fromhex(move.address[2:])).code for move in recorded):
+                yield f"a move of {key} is not on the ledger"
 
     def _erasures(self) -> Iterator[str]:
         used = {f.key for i, held in self.files.items() for f in held if self.rows[i].erased is None}

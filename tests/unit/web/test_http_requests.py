@@ -42,6 +42,8 @@ FOLLOWS = {  # events that each request creates
     ("translate", "conform"): [events.ASSET_ATTESTED],
     ("govern", "cancel"): [events.JOB_CANCELLED, events.RESULT_RECORDED],
     ("govern", "revoke"): [events.ASSET_REVOKED],
+    ("govern", "set_alias"): [events.ASSET_REGISTERED],
+    ("govern", "remove_alias"): [events.ASSET_REGISTERED],
     ("govern", "attest"): [events.ASSET_ATTESTED],
     ("complete_job", "complete"): [events.RESULT_RECORDED],
 }

@@ -100,8 +100,8 @@ def test_files_of_a_rewritten_ledger_are_a_mismatch(log, tmp_path: Path, monkeyp
     assert "REWROTE" in report.claims[-1].detail
 
 
-def test_a_proof_is_accepted_without_a_writable_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_process_remembers_without_a_writable_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", "/dev/null/state")
     log = HeaderLog(tmp_path / "log")
     see(log, block(1))
-    assert Memory(log.key.text).size == 0
+    assert Memory(log.key.text).size == 1
