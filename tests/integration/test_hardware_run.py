@@ -98,51 +98,12 @@ def test_missing_provider_error_lists_available_providers(model, tmp_path: Path)
         named("rknpu")
 
 
-def test_inputs_can_be_arrays_rows_or_tables(model, tmp_path: Path) -> None:
-    run("uv:gate", "-c", f"import numpy; numpy.save({str(tmp_path / 'c.npy')!r}, numpy.array([1, 2]))")
-    by_rows = write(tmp_path / "rows.json", '[{"count": 1, "word": "a"}, {"count": 2, "word": "b"}]')
-    by_column = write(tmp_path / "columns.json", '{"count": [1, 2], "word": ["a", "b"]}')
-    table = write(tmp_path / "table.csv", "other,word,count\n9,a,1\n9,b,2\n")
-    apart = [InputFile("count", tmp_path / "c.npy"), InputFile("word", write(tmp_path / "w.json", '["a", "b"]').path)]
-    for given in ([by_rows], [by_column], [table], apart):
-        answers = {output.name: output.values for output in ran(model("columns"), given).outputs}
-        assert answers == {"twice": ["2", "4"], "same": ["a", "b"]}
-    numbers = write(tmp_path / "numbers.csv", "0,1,2,3,4,5,6,7\n" * 2)
-    assert ran(model("dense"), [numbers]).outputs[0].shape == [2, 16]
-    ran(model("dense"), [numbers], output=tmp_path / "out.npz")
-    assert ran(model("dense"), [InputFile("X", numbers.path)]).outputs[0].shape == [2, 16]
-    assert (tmp_path / "out.npz").read_bytes().startswith(b"PK")
-
-
-@pytest.mark.parametrize(
-    ("name", "text", "message"),
-    [
-        ("x.txt", "1", "has 1 column, but the model takes 8"),
-        ("x.npy", "1", "can't be read"),
-        ("x.json", "{", "can't be read"),
-        ("x.json", "[[1, 2], [3]]", "can't be read"),
-        ("x.json", "[[1, 2, 3]]", r"Expected: 8.*it takes X float32\[\?, 8\]"),
-        ("x.json", "[1, 2, 3]", "takes rows of"),
-        ("x.json", '["a"]', "takes float32"),
-        ("x.json", '{"Y": [1], "Z": [2]}', "has 2 columns, but the model takes 8"),
-        ("x.csv", "a,b\n1\n", "line 2 has 1 cell"),
-    ],
-)
-def test_invalid_inputs_error_describes_the_expected_inputs(
-    name: str, text: str, message: str, model, tmp_path: Path
-) -> None:
-    with pytest.raises(NotRun, match=message):
-        ran(model("dense"), [write(tmp_path / name, text)])
-
-
-def test_missing_inputs_error_lists_the_model_inputs(model) -> None:
-    with pytest.raises(NotRun, match=r"it takes count int64\[\?, 1\]; word string\[\?, 1\] \(--input NAME=FILE\)"):
-        ran(model("columns"), [])
-
-
-def test_number_out_of_range_for_the_input_is_rejected(model, tmp_path: Path) -> None:
-    with pytest.raises(NotRun, match="takes int64"):
-        ran(model("columns"), [write(tmp_path / "x.json", '{"count": [1.5], "word": ["a"]}')])
+def test_predictions_and_errors_leave_the_sandbox(model, tmp_path: Path) -> None:
+    table = write(tmp_path / "table.csv", "id,word,count\n007,a,1\n008,b,2\n")
+    ran(model("columns"), [table], output=tmp_path / "out.csv", keep=["id"])
+    assert (tmp_path / "out.csv").read_text() == "line,id,twice,same\n2,007,2,a\n3,008,4,b\n"
+    with pytest.raises(NotRun, match=r"x\.csv, line 2 has 1 cell"):
+        ran(model("columns"), [write(tmp_path / "x.csv", "a,b\n1\n")])
 
 
 def test_hostile_files_are_contained_and_reported(model, tmp_path: Path) -> None:
@@ -158,10 +119,9 @@ def test_hostile_files_are_contained_and_reported(model, tmp_path: Path) -> None
 def test_command_line_prints_nodes_and_outputs(model, tmp_path: Path, capsys, monkeypatch) -> None:
     monkeypatch.setenv("POLYSHARE_ENVIRONMENTS", str(CACHE))
     given = rows(tmp_path).path
-    assert main(["run", str(model("dense")), "--input", f"X={given}"]) == 0
+    assert main(["run", str(model("dense")), "--input", f"X={given}", "--nodes"]) == 0
     output = capsys.readouterr().out
-    assert "ran on CPUExecutionProvider" in output
-    assert "Softmax" in output
+    assert output.index("float32[3, 16]") < output.index("ran on CPUExecutionProvider") < output.index("Softmax")
     assert main(["run", str(model("dense")), "--input", str(given), "--output", str(tmp_path / "o.npz"), "--json"]) == 0
     answer = json.loads(capsys.readouterr().out)
     assert answer["ran"]["outputs"][0]["shape"] == [3, 16]

@@ -13,7 +13,7 @@ from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
 from polyshare.hardware.run import InputFile
-from polyshare.hardware.run import run as run_onnx
+from polyshare.hardware.unsandboxed import run as run_onnx
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Options, TranslationFailed
 from tests.support.paths import CACHE
@@ -32,7 +32,7 @@ SEEDS = [
 
 def predictions(model, file):
     output = file.with_name("answers.csv")
-    run_onnx(model, [InputFile("", file)], CPU, cache=CACHE, output=output)
+    run_onnx(model, [InputFile("", file)], CPU, output=output)
     with output.open(newline="") as opened:
         return list(csv.DictReader(opened))
 

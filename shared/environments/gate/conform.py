@@ -1,8 +1,8 @@
 """Answers a certificate's inputs on one execution provider and measures the difference from the reference answers.
 `conform.py --onnx FILE --signature FILE --options FILE --expected FOLDER --out FOLDER`
 
-`expected` is the output of reference_answers.py; the options are those of providers.Target and the tolerances. Writes
-conformed.json: the measures, the provider of each node, and the runtime. It does not judge.
+`expected` is the output of reference_answers.py; the options are those of providers.observed and the tolerances.
+Writes conformed.json: the measures, the provider of each node, and the runtime. It does not judge.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from typing import Any
 import numpy as np
 from admit import Refused
 from compare import Comparison
-from providers import ProviderSession, Target, runtime
+from providers import observed
+
+from polyshare.inference.session import runtime
 
 
 def main() -> None:
@@ -36,8 +38,8 @@ def main() -> None:
 
 def conform(model: Path, signature: dict[str, Any], options: dict[str, Any], expected: Path) -> dict[str, Any]:
     plan, errors = (json.loads((expected / f"{name}.json").read_text("utf-8")) for name in ("plan", "errors"))
-    opened = ProviderSession(model, Target(options["provider"], options["options"], options["allow_cpu"]))
-    comparison = Comparison(opened.session, signature, signature, options["tolerances"])
+    opened = observed(model, options)
+    comparison = Comparison(opened.native, signature, signature, options["tolerances"])
     with (
         np.load(expected / "inputs.npz", allow_pickle=False) as inputs,
         np.load(expected / "answers.npz", allow_pickle=False) as answers,

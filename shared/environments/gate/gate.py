@@ -21,9 +21,10 @@ import test_data
 from admit import Refused, admit
 from canonical import canonical
 from compare import feed
-from preprocessing import Preprocessor, Unusable
 from rows import HEAVY, Signature, generated
 from weights import DATA, Weights
+
+from polyshare.inference.pretrained.preprocessing import Preprocessor, Unusable
 
 MIN_REAL_ROWS = 8  # for a reduced model
 MAX_CALIBRATION = 64  # rows

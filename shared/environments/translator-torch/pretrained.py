@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import inspect
 import json
+import os
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-import preprocessing  # noqa: F401, it sets the variables that transformers reads on import
 import processing
 import torch
 from harness import Unsupported
+
+# transformers reads these when it is imported.
+os.environ.update(HF_HUB_OFFLINE="1", TRANSFORMERS_VERBOSITY="error", TOKENIZERS_PARALLELISM="false")
 
 Tensors = dict[str, torch.Tensor]
 _OWN_CODE = "polyshare runs no remote code: export the model yourself, and import the .pt2 or .onnx file"

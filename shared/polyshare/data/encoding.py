@@ -188,10 +188,14 @@ def numbers_of(
     return values
 
 
-def days_of(table: Table, name: str, trained: str | None, options: Options) -> np.ndarray:
+def days_of(table: Table, name: str, trained: str | None, options: Options, report: Report | None = None) -> np.ndarray:
     """A column that must have dates, as days since 1970. `trained` is the order in the training data."""
     found = dates.read(table.columns[name], options)
     fitting = dates.orders([found])
+    if table.habits:
+        earlier = table.habits.orders.get(name, fitting)
+        fitting = table.habits.orders[name] = [one for one in fitting if one in earlier] or earlier
+        table.habits.check(name, fitting, table.where(0), _dates_advice(fitting))
     order = next((one for one in (options.dates, trained) if one in fitting), None)
     days = found.days[order or fitting[0]]
     wrong = np.flatnonzero((np.isnan(days) & ~found.missing)[found.codes])
@@ -205,21 +209,39 @@ def days_of(table: Table, name: str, trained: str | None, options: Options) -> n
     if order is None and differs.any():
         raise Unreadable(
             f"{table.where(int(np.argmax(differs[found.codes])), name)}: the order of day and month is ambiguous. "
-            f"Choose with --param {' or '.join(f'dates={one}' for one in fitting)}"
+            f"Choose with {_dates_advice(fitting)}"
         )
+    if table.habits and order and differs.any():
+        table.habits.use(name, order, table.where(int(np.argmax(differs[found.codes])), name))
+    if table.habits and report and (order is None or order != (options.dates or trained)):
+        _note_order(table, name, found, order or fitting[0], report)
     return np.asarray(days[found.codes])
 
 
-def moments_of(table: Table, name: str, trained: str | None, options: Options) -> np.ndarray:
+def _note_order(table: Table, name: str, found: dates.Dates, order: str, report: Report) -> None:
+    """Report dates that could have another meaning without the other rows."""
+    differs = np.any([~np.isnan(other) & (other != found.days[order]) for other in found.days.values()], axis=0)
+    if len(rows := np.flatnonzero(differs[found.codes])):
+        detail = f", read in the order {order} that other rows show (--param dates={order})"
+        report.count(len(rows), "ambiguous date", detail, table.where(rows[0], name), (table.file, name))
+
+
+def _dates_advice(orders: Sequence[str]) -> str:
+    return f"--param {' or '.join(f'dates={one}' for one in orders)}"
+
+
+def moments_of(
+    table: Table, name: str, trained: str | None, options: Options, report: Report | None = None
+) -> np.ndarray:
     """Like `days_of`, with the time of day as a fraction. A date without a time means midnight."""
     hours = np.nan_to_num(times.after_date(table.columns[name]))
-    return np.asarray(days_of(table, name, trained, options) + hours / times.HOURS)
+    return np.asarray(days_of(table, name, trained, options, report) + hours / times.HOURS)
 
 
 def words_of(table: Table, name: str, features: Encoding, report: Report) -> prose.Weights:
     """The weights of a column's words, which are the `features`."""
     found = prose.weights(table.columns[name], [one["word"] for one in features], [one["idf"] for one in features])
-    empty = np.setdiff1d(np.arange(len(table)), found.rows)
+    empty = np.flatnonzero(np.bincount(found.rows, minlength=len(table)) == 0)
     if len(empty):
         report.count(len(empty), "text", " without a known word", table.where(empty[0], name), (table.file, name))
     return found
@@ -243,11 +265,12 @@ def _times_of(table: Table, name: str, features: Encoding, options: Options, rep
     """A column of dates or times, in days."""
     first = features[0]
     if "part" in first:
-        return days_of(table, name, first.get("order"), options)
+        return days_of(table, name, first.get("order"), options, report)
     if first["time"] == "hour":
         return _hours_of(table, name, options) / times.HOURS
-    days = moments_of(table, name, first.get("order"), options)
-    if any(one["time"] == "hour" for one in features) and not np.any(days % 1 > 0):
+    days = moments_of(table, name, first.get("order"), options, report)
+    uses_hours = any(one["time"] == "hour" for one in features)
+    if uses_hours and not np.any(days % 1 > 0):
         report.notice(f"the model uses the time of day, and all dates in column {name!r} of {table.file} mean midnight")
     return days
 

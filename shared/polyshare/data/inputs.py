@@ -11,14 +11,15 @@ from typing import Any
 import numpy as np
 
 from polyshare.data import encoding, layout, text_inputs
-from polyshare.data.files import charsets, formats, records
+from polyshare.data.files import charsets, formats, parts, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import LAYOUT, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
-from polyshare.data.table import Table
+from polyshare.data.table import Table, texts
 
 Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json
+EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
 _FREE_SIZE = 224  # pixels, if the model takes images of any size
 _CHANNELS = (1, 3)  # grey and RGB
 _UNIT_RANGE, _BYTE_RANGE = (0, 1), (0, 255)  # the usual ranges of pixels
@@ -92,7 +93,7 @@ class Reader:
 
     def tables(self, source: Source) -> Iterable[Table]:
         """The table in a file. A long one comes in parts, if its format allows that."""
-        return [self.table(source)]
+        return parts.read(source, self.options, self.report, self._expected())
 
     def _expected(self) -> Expected:
         names = encoding.columns_of(self.encoding) or self.text_columns() or [one["name"] for one in self.inputs]
@@ -123,17 +124,18 @@ class Reader:
                     return self._by_position(table)
             table = self._to_encode(table)
             return self._encoded(encoding.apply(self.encoding, table, self.options, self.report), table)
-        if table.has_header and any(map(table.find, names := self.text_columns())):
-            self._ignore(table, names)
-            return self._values(table, [encoding.match(table, names)])
-        names = [one["name"] for one in self.inputs]
-        are_columns = all(
-            _width(one) == 1 or (_width(one) is None and one["name"] in table.columns) for one in self.inputs
-        )
-        if table.has_header and are_columns and any(map(table.find, names)):
-            self._ignore(table, names)
-            return self._values(table, [[name] for name in encoding.match(table, names)])
-        return self._by_position(table)
+        columns = self._by_name(table)
+        return self._by_position(table) if columns is None else self._values(table, columns)
+
+    def sources(self, table: Table) -> list[list[str]] | None:
+        """For each input, the table's column for each of its values; None if positions decide. No cell is read."""
+        if not self.encoding:
+            return self._by_name(table)
+        if self._to_encode(table).columns.keys() != table.columns.keys() or len(self.inputs) > 1:
+            return None
+        used = encoding.columns_of(self.encoding)
+        own = dict(zip(used, encoding.match(table, used), strict=True))
+        return [[own[one["column"]] for one in self.encoding]]
 
     def batches(self, table: Table, cells: int) -> Iterator[Values]:
         """Like `of_table`, in batches of about this many values."""
@@ -150,6 +152,20 @@ class Reader:
         for start in range(0, len(table), size):
             arrays = {name: array[start : start + size] for name, array in whole.arrays.items()}
             yield Values(arrays, whole.table.rows(start, start + size), whole.columns)
+
+    def _by_name(self, table: Table) -> list[list[str]] | None:
+        """The columns of each input, if the table has names that the model knows."""
+        if table.has_header and any(map(table.find, names := self.text_columns())):
+            self._ignore(table, names)
+            return [encoding.match(table, names)]
+        names = [one["name"] for one in self.inputs]
+        are_columns = all(
+            _width(one) == 1 or (_width(one) is None and one["name"] in table.columns) for one in self.inputs
+        )
+        if table.has_header and are_columns and any(map(table.find, names)):
+            self._ignore(table, names)
+            return [[name] for name in encoding.match(table, names)]
+        return None
 
     def _can_be_x(self, table: Table) -> bool:
         """Whether a table may hold the rows of X itself."""
@@ -211,9 +227,13 @@ class Reader:
         for one, names in zip(self.inputs, columns, strict=True):
             if one["dtype"] == "string":
                 rules = zip(names, self.texts.get(one["name"]) or [{}] * len(names), strict=True)
-                array = np.column_stack([text_inputs.read(table, name, rule, self.options) for name, rule in rules])
+                cells = [text_inputs.read(table, name, rule, self.options, self.report) for name, rule in rules]
+                array = np.column_stack(cells)
             else:
                 array = encoding.apply([{"column": name} for name in names], table, self.options, self.report)
+                if one["dtype"] in ("int64", "uint64") and np.any(np.abs(array) >= EXACT_FLOATS):
+                    with suppress(ValueError):  # other cells than whole numbers are refused later
+                        array = np.column_stack([texts(table.columns[name]).cast(one["dtype"]) for name in names])
             arrays[one["name"]], origins[one["name"]] = array, names
         return Values(arrays, table, origins)
 
@@ -311,8 +331,12 @@ def takes_images(inputs: Sequence[Input]) -> bool:
 
 def first_nan(arrays: Iterable[np.ndarray]) -> int | None:
     """The first row in which an array has NaN."""
-    rows = (np.nonzero(np.isnan(np.atleast_1d(one)))[0] for one in arrays if one.dtype.kind == "f")
-    return min((int(found[0]) for found in rows if len(found)), default=None)
+    first = None
+    for array in arrays:
+        if array.dtype.kind == "f" and np.count_nonzero(gaps := np.isnan(array)):
+            row = int(np.nonzero(np.atleast_1d(gaps))[0][0])
+            first = row if first is None else min(first, row)
+    return first
 
 
 def _width(one: Input) -> int | None:

@@ -37,6 +37,7 @@ class Options:
     split: str | None = None
     image_size: int = 64
     trained_decimal: str | None = None  # of the training data, for files that show none
+    originals: bool = False  # whether tables also keep the values of Parquet and JSON in their own types
 
     @classmethod
     def of(cls, parameters: Mapping[str, str]) -> Options:

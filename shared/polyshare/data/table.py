@@ -14,6 +14,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
+from polyshare.data.habits import Habits
 from polyshare.data.report import Unreadable, listed
 
 MAX_COLUMNS = 100_000
@@ -38,6 +39,9 @@ class Table:
     # If the format has nulls: by column, the lines whose empty cell is an empty text, and not a null.
     empty_texts: Mapping[str, Sequence[int]] | None = field(default=None, compare=False)
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
+    habits: Habits | None = field(default=None, compare=False)  # of rows that a model answers
+    # Columns as the file has them, where `columns` has other names or types: arrays of Arrow, or of JSON's values.
+    originals: Mapping[str, Any] = field(default_factory=dict, compare=False)
 
     def __len__(self) -> int:
         return len(self.lines)
@@ -73,14 +77,21 @@ class Table:
         kept[rows] = False
         mask = pa.array(kept)
         columns = {name: cells.filter(mask) for name, cells in self.columns.items()}
-        return replace(self, columns=columns, lines=self.lines[kept])
+        return replace(self, columns=columns, lines=self.lines[kept], originals={})
 
     def head(self, count: int | None) -> Table:
         return self.rows(0, count)
 
     def rows(self, start: int, stop: int | None) -> Table:
         columns = {name: cells[start:stop] for name, cells in self.columns.items()}
-        return replace(self, columns=columns, lines=self.lines[start:stop])
+        originals = {name: cells[start:stop] for name, cells in self.originals.items()}
+        return replace(self, columns=columns, lines=self.lines[start:stop], originals=originals)
+
+    def original(self, name: str) -> tuple[str, Any]:
+        """The name and the unchanged cells of a column. Raises Unreadable if there is none."""
+        everything = replace(self, columns={**self.columns, **self.originals})
+        own = everything.need(name)
+        return own, everything.columns[own]
 
     def padded(self, width: int) -> Table:
         """The table widened to `width` by the empty columns of its margin. It is unchanged if there are too few."""
@@ -90,7 +101,8 @@ class Table:
         return replace(self, columns=self.columns | empty)
 
     def renamed(self, names: Sequence[str]) -> Table:
-        return replace(self, columns=dict(zip(names, self.columns.values(), strict=True)))
+        columns = dict(zip(names, self.columns.values(), strict=True))
+        return replace(self, columns=columns, originals={**self.columns, **self.originals})
 
     @cached_property
     def _by_key(self) -> dict[str, list[str]]:
@@ -130,8 +142,10 @@ def as_text(value: object) -> str:
     """A typed value as a clean text file has it."""
     if isinstance(value, datetime.datetime):
         return value.isoformat(" ").removesuffix(" 00:00:00")
-    if isinstance(value, float) and (text := str(value))[-4:-3] == "." and 1 <= abs(value) < 1000:
-        return text + "0"  # 1.234 could be over a thousand
+    if isinstance(value, float):
+        digits, mark, exponent = str(value).partition("e")
+        if digits[-4:-3] == "." and 1 <= abs(float(digits)) < 1000:
+            return f"{digits}0{mark}{exponent}"  # 1.234 could be over a thousand
     return "" if value is None else str(value)
 
 

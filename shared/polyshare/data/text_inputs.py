@@ -20,17 +20,17 @@ import numpy as np
 from polyshare.data import encoding
 from polyshare.data.cells import words
 from polyshare.data.options import Options
-from polyshare.data.report import Unreadable
+from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Table, distinct
 
 Rule = Mapping[str, Any]
 _TIME_OF_DAY = re.compile(r"\d:\d\d")
 
 
-def read(table: Table, name: str, rule: Rule, options: Options) -> np.ndarray:
+def read(table: Table, name: str, rule: Rule, options: Options, report: Report) -> np.ndarray:
     """The texts of a column, as an array of objects. Raises Unreadable."""
     if rule.get("dates"):
-        return _dates(table, name, options)
+        return _dates(table, name, options, report)
     values, codes = distinct(table.columns[name])
     spellings = rule.get("spellings", {}) if table.empty_texts is None else {}
     if rule:
@@ -41,7 +41,7 @@ def read(table: Table, name: str, rule: Rule, options: Options) -> np.ndarray:
     return found
 
 
-def _dates(table: Table, name: str, options: Options) -> np.ndarray:
+def _dates(table: Table, name: str, options: Options, report: Report) -> np.ndarray:
     cells, codes = words.read(table.columns[name])
     absent = words.missing_values(options)
     standard = ["" if cell.lower() in absent else _of_iso(cell) for cell in cells]
@@ -52,7 +52,7 @@ def _dates(table: Table, name: str, options: Options) -> np.ndarray:
             where = table.where(int(np.argmax(codes == at)), name)
             raise Unreadable(f"{where} has a time of day in an unknown form: write it as 2024-01-31 14:30:00")
     try:
-        days = encoding.days_of(table, name, None, options).astype("datetime64[D]")
+        days = encoding.days_of(table, name, None, options, report).astype("datetime64[D]")
     except Unreadable as error:  # `translate` has no --param, and Parquet stores periods as numbers
         raise Unreadable(f"{error}. Without parameters, save the column as texts such as 2024-01-31") from error
     texts = [standard[code] or str(day).replace("NaT", "") for code, day in zip(codes, days, strict=True)]

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import platform
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from polyshare.errors import Invalid, Unavailable
-from polyshare.sandbox import cuda, gpus
-from polyshare.sandbox.environment import machine_class
+from polyshare.sandbox import gpus
+from polyshare.sandbox.processor import cpu_level
 from polyshare.sandbox.run import Mount
 
 
@@ -44,9 +45,10 @@ class Target:
     gpu: bool = False
 
     def __post_init__(self) -> None:
-        if self.provider.needs_gpu and cuda.uses_cuda_13(self.provider.environment):
-            cards = gpus.cards()
-            if cuda.are_all_old(cards):
+        if self.provider.needs_gpu:
+            from polyshare.sandbox import cuda  # late: Windows can't import it
+
+            if cuda.uses_cuda_13(self.provider.environment) and cuda.are_all_old(cards := gpus.cards()):
                 raise Invalid(f"{cuda.problem(cards)}: {cuda.INFERENCE_ADVICE}")
         if self.provider.needs_gpu or self.gpu:
             found = gpus.gpu_devices()
@@ -76,11 +78,10 @@ class Target:
 
     def hardware(self) -> dict[str, str]:
         """The hardware that results depend on: device, driver, architecture and level of the CPU."""
-        machine = machine_class(1)
         uses_gpu = self.provider.needs_gpu or (self.gpu and not self.options.get("device_type", "").startswith("CPU"))
         gpu = gpus.models() if uses_gpu else None
         device, driver = gpu or (_cpu(), "none")
-        return {"device": device, "driver": driver, "architecture": machine["architecture"], "cpu": machine["cpu"]}
+        return {"device": device, "driver": driver, "architecture": platform.machine(), "cpu": cpu_level()}
 
 
 def named(name: str) -> Provider:
@@ -91,4 +92,4 @@ def named(name: str) -> Provider:
 
 
 def _cpu() -> str:
-    return gpus.field(Path("/proc/cpuinfo"), "model name") or machine_class(1)["architecture"]
+    return gpus.field(Path("/proc/cpuinfo"), "model name") or platform.machine()

@@ -13,8 +13,6 @@ import msgspec
 
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.hardware.providers import Target
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Mount, Prepared, Run, ignore_log
 from polyshare.translation import certificate, untrusted_files
@@ -22,6 +20,7 @@ from polyshare.translation.recognition.pretrained import PROCESSOR
 from polyshare.translation.runs import DATA, MAX_ARRAYS, MAX_JSON
 
 LIMITS = Limits(memory_bytes=4 * 1024**3, processes=2048, wall_seconds=600)
+TABLES = {".csv": ".csv", ".jsonl": ".jsonl", ".ndjson": ".jsonl", ".parquet": ".parquet"}  # formats by suffix
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
 _T = TypeVar("_T")
 
@@ -78,7 +77,7 @@ class RunResult(Report, frozen=True):
     milliseconds: dict[str, float]  # by provider
     outputs: list[OutputPreview]
     notices: list[str] = []  # about how the inputs were read
-    rows: list[dict[str, str]] = []  # the first texts, images or sounds, with their results in words
+    rows: list[dict[str, str]] = []  # the first predictions in words, if they fit in a few columns
 
 
 def run(
@@ -89,34 +88,59 @@ def run(
     cache: Path,
     output: Path | None = None,
     parameters: Mapping[str, str] = {},
+    keep: Sequence[str] = (),
     limits: Limits = LIMITS,
     progress: Callable[[str], None] = ignore_log,
 ) -> RunResult:
-    """Run `model` and save its outputs to `output` (.csv or .npz), if given. Raises NotRun.
+    """Run `model` and save its outputs to `output`, if given: as a table (see TABLES) or else as arrays. Raises NotRun.
 
-    `parameters` say how to read the inputs (docs/data.md).
+    `parameters` say how to read the inputs (docs/data.md), and `keep` which of their columns the table gets too.
     """
+    from polyshare.sandbox import environment  # late, like `choose`: Windows can't import these
+
     prepared = environment.prepare(environment.resolve(target.provider.environment), cache, progress)
     with Workbench(prepared, limits, target) as bench:
-        files = [
-            {"name": one.name, "file": one.path.name, "path": bench.add(one.path, f"{number}{one.path.suffix}")}
-            for number, one in enumerate(inputs)
-        ]
-        saved = "" if output is None else _name_in_sandbox(output)
-        rules = _rules(model)
-        options = {"inputs": files, "rules": rules, "parameters": dict(parameters), "output": saved}
+        files = [(one, bench.add(one.path, f"{number}{one.path.suffix}")) for number, one in enumerate(inputs)]
+        asked = request(model, files, output, parameters, keep)
         progress(f"running on {target.provider.execution}")
         out = bench.run(
             "run.py",
             onnx=bench.add_model(model),
-            options=bench.write("options.json", program_options(target) | options),
+            options=bench.write("options.json", program_options(target) | asked),
         )
         ran = bench.read(out / "ran.json", RunResult)
         if output is not None:
-            shutil.move(bench.collect(out, [saved]) / saved, output)
-    if dtype := rules.get("reduced"):
-        ran.notices.append(f"notice: this is a smaller model in {dtype}; its certificate states the loss")
+            deliver(bench.collect(out, [asked["output"]]) / asked["output"], output)
     return ran
+
+
+def request(
+    model: Path,
+    files: Sequence[tuple[InputFile, str]],
+    output: Path | None,
+    parameters: Mapping[str, str],
+    keep: Sequence[str],
+) -> dict[str, Any]:
+    """The request to polyshare.inference.running. `files` are the inputs, with the paths that it can open."""
+    saved = ""
+    if output is not None:
+        saved = f"outputs{TABLES.get(output.suffix.lower(), '.npz')}"
+    if keep and saved.endswith(".npz"):
+        raise Invalid("--keep needs a table as the output: name a .csv, .jsonl or .parquet file")
+    inputs = [{"name": one.name, "file": one.path.name, "path": path} for one, path in files]
+    return {
+        "inputs": inputs,
+        "rules": _rules(model),
+        "parameters": dict(parameters),
+        "keep": list(keep),
+        "output": saved,
+    }
+
+
+def deliver(file: Path, output: Path) -> None:
+    """Move a file to another file system, where it appears whole or not at all."""
+    with tempfile.TemporaryDirectory(prefix=".polyshare-", dir=output.absolute().parent) as beside:
+        Path(shutil.move(file, beside)).replace(output)
 
 
 def limits_for(model: Path) -> Limits:
@@ -131,11 +155,6 @@ def _companions(model: Path) -> list[Path]:
     listed = (_rules(model).get("processing") or {}).get("files", [])
     names = {DATA, f"{model.name}.data", f"{model.name}_data", *filter(PROCESSOR.fullmatch, listed)}
     return [path for path in map(model.with_name, sorted(names)) if path.is_file()]
-
-
-def _name_in_sandbox(output: Path) -> str:
-    """The file that run.py writes. Its suffix chooses the format."""
-    return "outputs.csv" if output.suffix.lower() == ".csv" else "outputs.npz"
 
 
 def _rules(model: Path) -> dict[str, Any]:
@@ -216,6 +235,8 @@ class Workbench:
 
         Raises NotRun with its error message.
         """
+        from polyshare.sandbox.choose import choose
+
         out = self._work / f"out-{Path(program).name}"
         out.mkdir()
         command = ["python", str(Path(PROGRAMS, program)), "--out", _OUT]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
@@ -102,9 +102,6 @@ class Batch:
     texts: Sequence[str] = ()  # of a pretrained model: each sample in words
     files: Sequence[str] = ()  # instead of `file`, if the rows are from different files
 
-    def named(self, file: str) -> Batch:
-        return replace(self, file=file)
-
 
 def joined(parts: Sequence[dict[str, np.ndarray]]) -> dict[str, np.ndarray]:
     """The outputs of several batches as one. Smaller rows are filled with zeros."""
@@ -129,6 +126,6 @@ def _padded(arrays: list[np.ndarray]) -> list[np.ndarray]:
 
 
 def _json_values(array: np.ndarray) -> Any:
-    if array.dtype.kind == "f" and not (is_finite := np.isfinite(array)).all():
+    if array.dtype.kind == "f" and np.count_nonzero(is_finite := np.isfinite(array)) < array.size:
         return np.where(is_finite, array.astype(object), np.array(None)).tolist()
     return array.tolist()

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.data.files.sources import Source
+from polyshare.data.habits import Habits
 from polyshare.data.inputs import Reader, Values, first_nan
 from polyshare.data.report import Refused, Report
 from polyshare.data.table import Table
@@ -39,14 +40,16 @@ class Network:
         # The sizes show whether the model answers each row for itself.
         self._can_split = all(one.shape[:1] == (None,) for one in (*session.inputs, *session.outputs))
 
-    def reader(self, report: Report, parameters: Mapping[str, str]) -> Reader:
+    def reader(self, report: Report, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
         ranges = self._rules.get("ranges") or {}
         described = [
             {**one._asdict(), "shape": list(one.shape), "range": ranges.get(one.name)} for one in self.inputs.values()
         ]
-        return Reader.of({**self._rules, "inputs": described}, report, parameters)
+        reader = Reader.of({**self._rules, "inputs": described}, report, parameters)
+        return replace(reader, options=replace(reader.options, originals=originals))
 
     def of_table(self, table: Table, reader: Reader) -> Iterator[Batch]:
+        table = replace(table, habits=table.habits or Habits())
         parts = reader.batches(table, BATCH_CELLS) if self._can_split else [reader.of_table(table)]
         for number, values in enumerate(parts):
             if number:
@@ -96,7 +99,7 @@ class Network:
         except Refused as error:
             raise Refused(f"{error}; {describe(self.inputs.values())}") from error
         outputs = dict(zip(self._names, map(_as_array, found), strict=True))
-        if self._adds_label([one.shape for one in outputs.values()]):
+        if len(found) == 1 and self._adds_label([one.shape for one in outputs.values()]):
             outputs["label"] = self._classes[found[0].argmax(1)]
         return outputs
 
@@ -117,7 +120,7 @@ class Network:
 
     def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[Batch]:
         """Answer files that have all inputs. Only a part of their rows is in memory at a time."""
-        size = _FILES if self._can_split else 1
+        size = 1 if any(one.shape[:1] == (1,) for one in self.inputs.values()) else _FILES
         samples: list[Part] = []
         for source in files:
             values = reader.arrays(source)
@@ -128,7 +131,7 @@ class Network:
                 continue
             yield from self._of_samples(samples, has_names=len(files) > 1)
             for batch in self._of_file(source, values, reader):
-                yield batch.named(source.name) if len(files) > 1 else batch
+                yield replace(batch, file=source.name) if len(files) > 1 else batch
         yield from self._of_samples(samples, has_names=len(files) > 1)
 
     def _of_file(self, source: Source, values: Values | None, reader: Reader) -> Iterator[Batch]:

@@ -58,13 +58,18 @@ def frame(data: Any, report: Report) -> Table | None:
 
 def table(data: Mapping[Any, Any] | Sequence[Any], report: Report) -> Table:
     """One row, a list of rows or a dict of columns, with the meaning that they have in a JSON file."""
-    document = _plain(data, ())
     with naming(TABLE):
-        return records.of_document(TABLE, document, report)
+        if isinstance(data, Mapping) and _are_typed_columns(data):
+            columns = {name: pa.array(cells, from_pandas=True) for name, cells in data.items()}
+            return records.of_arrow(TABLE, pa.table(columns), report)
+        return records.of_document(TABLE, _plain(data, ()), report)
 
 
-def headerless(rows: Sequence[Any], report: Report) -> Table:
+def headerless(rows: Any, report: Report) -> Table:
     """Rows that are lists of cells."""
+    if isinstance(rows, np.ndarray) and rows.ndim == 2:
+        return replace(table({str(at): cells for at, cells in enumerate(rows.T)}, report), has_header=False)
+    rows = list(rows)
     for number, row in enumerate(rows, 1):
         if not is_sequence(row) or len(row) != len(rows[0]):
             raise Refused(f"{TABLE}, row {number} doesn't have the same columns as row 1")
@@ -123,6 +128,12 @@ def _png(image: Any, number: int) -> bytes:
             upright = upright.convert("RGB")
         upright.save(file, "PNG", compress_level=0)
     return file.getvalue()
+
+
+def _are_typed_columns(fields: Mapping[Any, Any]) -> bool:
+    """Whether Arrow can take the columns as they are, which is far faster than cell by cell."""
+    are_typed = (isinstance(one, np.ndarray) and one.ndim == 1 and one.dtype.kind in "fiuU" for one in fields.values())
+    return all(are_typed) and all(isinstance(name, str) for name in fields) and any(map(len, fields.values()))
 
 
 def _is_nested(values: Any) -> bool:

@@ -11,11 +11,12 @@ from typing import Any, Self
 import numpy as np
 
 from polyshare.data import encoding
-from polyshare.data.inputs import Reader, Values, takes_images
+from polyshare.data.inputs import Reader, Values, first_nan, takes_images
 from polyshare.data.report import Refused, Report, Totals
 from polyshare.data.table import Table
 from polyshare.inference import objects
 from polyshare.inference.answers import Answers, Batch, joined
+from polyshare.inference.clear_rows import ClearRows
 from polyshare.inference.files import Given
 from polyshare.inference.network import Network
 from polyshare.inference.pretrained import media
@@ -63,6 +64,13 @@ class Predictor:
 
         A `str` is a text and never a path. `parameters` say how to read the data (docs/data.md).
         """
+        if len(self.columns) == 1 and isinstance(data, str):
+            data = dict.fromkeys(self.columns, data)
+        if self.columns and not parameters and (clear := self._clear_rows.convert(data)):
+            feed, notices = clear
+            outputs = self._network.run(feed)
+            if first_nan(outputs.values()) is None:
+                return Answers(outputs, notices + self._constant_notices, self.classes)
         report = Totals()
         answers = self._collect(self._batches(data, report, parameters), report)
         return replace(answers, index=data.index) if objects.is_pandas(data) else answers
@@ -73,13 +81,22 @@ class Predictor:
         return self._collect(self.stream([Given.in_memory(name, content)], report, parameters), report)
 
     def stream(
-        self, given: Sequence[Given], report: Report, parameters: Mapping[str, str], *, by_token: bool = False
+        self,
+        given: Sequence[Given],
+        report: Report,
+        parameters: Mapping[str, str],
+        *,
+        by_token: bool = False,
+        originals: bool = False,
     ) -> Iterator[Batch]:
-        """Answer files batch by batch. `by_token` keeps the outputs that a pretrained model has for each token."""
+        """Answer files batch by batch.
+
+        `by_token` keeps a pretrained model's outputs for each token, and `originals` the input's own types.
+        """
         if self._pretrained is None or self._pretrained.are_tensors(given):
-            return self._network.of_files(given, self._network.reader(report, parameters))
+            return self._network.of_files(given, self._network.reader(report, parameters, originals=originals))
         files = [file for one in given for file in one.files]
-        samples = media.stream(files, self._pretrained.preprocessor, report, parameters)
+        samples = media.stream(files, self._pretrained.preprocessor, report, parameters, originals=originals)
         return self._pretrained.answer(samples, report, by_token=by_token)
 
     def trial(self) -> Answers:
@@ -104,6 +121,7 @@ class Predictor:
                 f"notice: this is a smaller model in {dtype}; its certificate states the loss"
             )
         reader = self._network.reader(Report(), {})
+        self._clear_rows = ClearRows(reader, session.inputs)
         self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
         if self._pretrained is not None:
             self.outputs, self.columns, self.takes = self._pretrained.outputs, {}, f"{self._pretrained.takes[0]}s"
@@ -136,7 +154,7 @@ class Predictor:
         first = next(iter(data))
         if isinstance(first, Mapping):
             return self._of_fields(list(data), report, parameters)
-        if (isinstance(first, bytes | bytearray) and not isinstance(data, np.ndarray)) or objects.is_image(first):
+        if objects.is_image(first) or type(first) in (bytes, bytearray):
             return self._of_media(data, report, parameters)
         return self._of_sequence(data, report, parameters)
 
@@ -172,10 +190,9 @@ class Predictor:
             return self._of_arrays({self.inputs[0].name: array})
         if not self.columns:
             raise Refused(f"pass a dict with an array for each input of the model: {describe(self.inputs)}")
-        rows = list(data)
-        if is_flat:
-            rows = [[cell] for cell in rows] if len(self.columns) == 1 else [rows]
-        return self._of_table(objects.headerless(rows, report), report, parameters)
+        if is_flat and len(self.columns) == 1:
+            return self._of_table(objects.table(dict.fromkeys(self.columns, data), report), report, parameters)
+        return self._of_table(objects.headerless([data] if is_flat else data, report), report, parameters)
 
     def _only_input(self, data: Any) -> np.ndarray | None:
         """The data as the tensor of the only input; None if they can only be the cells of raw rows."""
@@ -184,13 +201,16 @@ class Predictor:
         only = self.inputs[0]
         if not self.columns:
             return objects.array(data, only)
-        if only.dtype == "string" or len(self.columns) == only.width:  # each value is a cell, and has its rules
+        if only.dtype == "string":  # each text is a cell, and has its rules
             return None
         try:
             array = objects.array(data, only)
         except Refused:
             return None
-        return array if array.dtype.kind in "fiub" and array.shape[-1] == only.width else None
+        if array.dtype.kind not in "fiub" or array.shape[-1] != only.width:
+            return None
+        has_gaps = len(self.columns) == only.width and first_nan([array]) is not None
+        return None if has_gaps else array  # the rules say how gaps are filled
 
     def _made_up(self, wanted: Tensor) -> np.ndarray:
         """A row of values that the certificate states, or else of zeros or empty texts."""

@@ -27,6 +27,7 @@ from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.sandbox import image_tags
 from polyshare.sandbox.installer import LOCK, WHEELS, install, make_readable
 from polyshare.sandbox.isolation import container, host
+from polyshare.sandbox.processor import cpu_level
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
 from polyshare.sandbox.supervision import scratch
 from polyshare.transport.destinations import Destinations
@@ -170,8 +171,8 @@ def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignor
     kind, name, digest = _parts(reference)
     if kind == "oci":
         return container.prepare(reference, progress)
-    home = cache / f"{name}-{digest[:32]}-{_python_tag()}"
-    if not (home / WHEELS).is_file():
+    home = _home(reference, cache)
+    if not is_installed(reference, cache):
         source = _source(cache, name, digest)
         progress(f"installing {name}")
         install(source, home, progress)
@@ -185,6 +186,11 @@ def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignor
     return Prepared(reference, mounts, programs=installed, wheels=wheels)
 
 
+def is_installed(reference: str, cache: Path) -> bool:
+    """Whether a pinned `uv:` environment is ready for this Python."""
+    return (_home(reference, cache) / WHEELS).is_file()
+
+
 def keep_sources(cache: Path) -> None:
     """Keep the files of this release's environments in the cache, where later releases find them."""
     for name in names():
@@ -195,13 +201,18 @@ def machine_class(threads: int) -> dict[str, str]:
     """The class of this machine. Results can be compared only within one class."""
     return {
         "architecture": platform.machine(),
-        "cpu": _cpu_level(),
+        "cpu": cpu_level(),
         "threads": str(min(threads, len(os.sched_getaffinity(0)))),
         "accelerator": "none",
         "driver": "none",
         "python": platform.python_version(),
         "libc": "-".join(platform.libc_ver()),
     }
+
+
+def _home(reference: str, cache: Path) -> Path:
+    _, name, digest = _parts(reference)
+    return cache / f"{name}-{digest[:32]}-{_python_tag()}"
 
 
 def _root() -> Path:
@@ -270,25 +281,3 @@ def _lock_installed(home: Path) -> int:
 
 def _python_tag() -> str:
     return f"{sys.implementation.cache_tag}-{hashlib.sha256(os.path.realpath(sys.executable).encode()).hexdigest()[:8]}"
-
-
-def _cpu_level() -> str:
-    """The psABI level on x86-64 (x86-64-v1 … v4), else the architecture: numeric libraries choose their code by it."""
-    try:
-        text = Path("/proc/cpuinfo").read_text()
-    except OSError:
-        return platform.machine()
-    flags = set(next((line.partition(":")[2].split() for line in text.splitlines() if line.startswith("flags")), ()))
-    if platform.machine() != "x86_64":
-        return platform.machine()
-    required = [
-        {"cx16", "lahf_lm", "popcnt", "pni", "sse4_1", "sse4_2", "ssse3"},
-        {"avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "abm", "movbe", "xsave"},
-        {"avx512f", "avx512bw", "avx512cd", "avx512dq", "avx512vl"},
-    ]
-    level = 1
-    for features in required:
-        if not features <= flags:
-            break
-        level += 1
-    return f"x86-64-v{level}"

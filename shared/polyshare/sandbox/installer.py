@@ -111,10 +111,15 @@ def make_readable(folder: Path) -> None:
                 os.chmod(path, 0o755 if os.access(path, os.X_OK) else 0o644)
 
 
+def find_uv() -> str | None:
+    """The program uv of this Python, or else of the PATH."""
+    uv = Path(sysconfig.get_path("scripts")) / "uv"
+    return str(uv) if uv.exists() else shutil.which("uv")
+
+
 def _uv(arguments: list[str], progress: Callable[[str], None] = ignore_log) -> None:
     """Run uv and report its progress: downloads of larger packages, and totals."""
-    uv = Path(sysconfig.get_path("scripts")) / "uv"
-    found = str(uv) if uv.exists() else shutil.which("uv")
+    found = find_uv()
     if found is None:
         raise Unavailable("uv is not installed: install polyshare with its extra 'embedded'")
     environ = {"UV_SYSTEM_CERTS": "1", **os.environ}  # the machine's own certificate store, as pip does

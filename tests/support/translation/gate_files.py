@@ -33,14 +33,13 @@ REFUSED = {"empty.txt": "", "numbers.csv": "1,2\n3,4\n", "only-header.csv": "tex
 
 
 def _samples(path, takes, report=None):
-    import media
-    from preprocessing import Preprocessor
-
     from polyshare.data.files import sources
     from polyshare.data.report import Report
+    from polyshare.inference.pretrained import media
+    from polyshare.inference.pretrained.preprocessing import Preprocessor
 
     model = Preprocessor(path.parent, {"takes": [takes], "task": "classification"})
-    return media.samples(sources.find(path, path.name), model, report or Report(), {})
+    return list(media.stream(sources.find(path, path.name), model, report or Report(), {}))
 
 
 def texts(folder):

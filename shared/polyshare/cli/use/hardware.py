@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import functools
 import tempfile
 from collections import Counter
@@ -19,6 +20,7 @@ from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
+from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     from polyshare.sandbox.limits import Limits
 
 _MOST_NAMED, _MOST_VALUES = 20, 8
+_ONLY_TRANSLATIONS = "this machine has no sandbox ({}), so run takes only the verified translations of a registry"
 
 
 def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None]:
@@ -98,8 +101,10 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
     "--output",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE",
-    help="Save the outputs as a table (.csv) or as arrays (.npz).",
+    help="Save the outputs as a table (.csv, .jsonl, .parquet) or as arrays (.npz).",
 )
+@click.option("--keep", multiple=True, metavar="COLUMNS", help="Copy these columns of the input, such as id,name.")
+@click.option("--nodes", is_flag=True, help="Show where the nodes ran, and the device.")
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
 @with_json
 @_on_hardware
@@ -109,15 +114,19 @@ def run(
     inputs: tuple[str, ...],
     parameters: tuple[str, ...],
     output: Path | None,
+    keep: tuple[str, ...],
+    nodes: bool,
     allow_revoked: bool,
     target: Target,
     limits: Callable[[Path], Limits],
 ) -> None:
-    """Run an ONNX model on this machine's hardware, and show where each node ran.
+    """Predict with a model on this machine's hardware.
 
-    MODEL is a .onnx file or an asset, which is fetched and verified first. The model runs in a sandbox. A node that the
-    provider does not support is an error, unless you pass --allow-cpu.
+    MODEL is a .onnx file or an asset, which is fetched and verified first. The model runs in a sandbox. On a machine
+    without one, only translations run, in this process. A node that the provider does not support is an error, unless
+    you pass --allow-cpu.
     """
+    from polyshare.hardware import unsandboxed
     from polyshare.hardware.run import run as run_model
 
     files = [_input_file(text) for text in inputs]
@@ -125,18 +134,34 @@ def run(
         raise Invalid(f"{output} exists: name another file for --output, or remove it")
     if output is not None and not output.absolute().parent.is_dir():
         raise Invalid(f"there is no folder {output.parent} for --output")
-    if output is not None and output.suffix.lower() in (".tsv", ".xlsx", ".parquet", ".json", ".jsonl"):
-        out.note(f"{output} gets arrays in the format .npz: name a .csv file for a table")
+    if output is not None and output.suffix.lower() in (".tsv", ".xlsx", ".json", ".gz"):
+        out.note(f"{output} gets arrays in the format .npz: name a .csv, .jsonl or .parquet file for a table")
     stated = {name.strip(): value for name, _, value in (text.partition("=") for text in parameters)}
-    with _onnx(out, model, allow_revoked) as path, out.steps() as report:
-        cache = Layout.find().environments
-        ran = run_model(
-            path, files, target, cache=cache, output=output, parameters=stated, limits=limits(path), progress=report
-        )
+    columns = [name.strip() for row in csv.reader(keep, skipinitialspace=True) for name in row]
+    cache = Layout.find().environments
+    no_sandbox = unsandboxed.reason(target, cache)
+    with _onnx(out, model, allow_revoked, no_sandbox) as path:
+        if no_sandbox:
+            out.note(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits")
+            ran = unsandboxed.run(path, files, target, output=output, parameters=stated, keep=columns)
+        else:
+            with out.steps() as report:
+                ran = run_model(
+                    path,
+                    files,
+                    target,
+                    cache=cache,
+                    output=output,
+                    parameters=stated,
+                    keep=columns,
+                    limits=limits(path),
+                    progress=report,
+                )
     hardware = target.hardware()
 
     def print_text() -> None:
-        _print(ran, target, hardware)
+        _print_predictions(ran, is_saved=output is not None)
+        _print_hardware(ran, target, hardware, nodes=nodes)
         if output is not None:
             echo(f"{style('saved', fg='green', bold=True)} {output}")
 
@@ -183,15 +208,20 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Cal
     return 0 if found.outcome == "MATCH" else 1
 
 
-def _translation_of(client: Client, ref: str) -> AssetDocument:
-    """The document of an asset, or of a model's newest translation. Raises Invalid without exactly one ONNX file."""
+def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument:
+    """The document of an asset, or of a model's newest translation. Raises Invalid if there is nothing to run."""
     document = client.document(ref)
-    is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts
-    if document.kind in ("model", "imported_model") and (is_repository or len(_onnx_files(document)) != 1):
-        document = client.translation(document) or document
+    if document.kind in ("model", "imported_model"):
+        is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts
+        if no_sandbox or is_repository or len(_onnx_files(document)) != 1:
+            document = client.translation(document) or document
+        if document.kind != "translation" and len(_onnx_files(document)) != 1:
+            raise Invalid(f"{ref} has no translation to ONNX yet: run polyshare translate {ref} --wait")
+    if document.kind == "translation" and document.state not in COMPLETE:
+        raise Invalid(f"the translation of {ref} is not ready ({document.state}): see polyshare status {document.id}")
     if len(_onnx_files(document)) != 1:
         names = few([file.path for file in files_of(document)]) or "none"
-        raise Invalid(f"{ref} does not have exactly one ONNX file (files: {names}): run polyshare translate {ref}")
+        raise Invalid(f"{ref} does not have exactly one ONNX file (files: {names})")
     return document
 
 
@@ -203,16 +233,20 @@ def _dataset_of(translation: AssetDocument) -> str | None:
 
 
 @contextmanager
-def _onnx(out: Output, model: str, allow_revoked: bool) -> Iterator[Path]:
-    """The path of an ONNX file. An asset is fetched and verified first."""
+def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) -> Iterator[Path]:
+    """The path of an ONNX file. An asset is fetched and verified first. `no_sandbox` says why there is none."""
     if Path(model).is_file():
+        if no_sandbox:
+            raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass the model's name instead of {model}")
         yield Path(model)
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client(cache=True) as client:
-        document = _translation_of(client, model)
+        document = _runnable(client, model, no_sandbox)
         fetched = client.fetch(document, Path(folder), progress=out.progress)
+        if no_sandbox and (fetched.document or document).kind != "translation":
+            raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: run polyshare translate {model} --wait")
         if not allow_revoked:
             (fetched.document or document).refuse_revoked(model, "use another version, or --allow-revoked")
         if fetched.revoked_sources:
@@ -234,33 +268,31 @@ def _input_file(text: str) -> InputFile:
     return InputFile(name, path)
 
 
-def _print(ran: RunResult, target: Target, hardware: dict[str, str]) -> None:
-    done = style("ran", fg="green", bold=True)
-    echo(f"{done} on {target.provider.execution} in {ran.seconds * 1000:.1f} ms")
-    fields([("device", hardware["device"]), ("driver", hardware["driver"]), ("runtime", ran.runtime)])
-    counted = Counter((node.provider, node.operator) for node in ran.nodes)
-    if not ran.rows:
-        echo()
-        table(["NODES", "OPERATOR", "RAN ON"], [(n, name, where) for (where, name), n in counted.most_common()])
-    elsewhere = [node.name for node in ran.nodes if node.provider != target.provider.execution]
-    if elsewhere:
-        echo(f"not on {target.provider.execution}: {few(elsewhere, _MOST_NAMED)}")
-    echo()
-    rows = [
-        (
-            o.name,
-            f"{o.dtype}{o.shape}",
-            " ".join(o.values[:_MOST_VALUES]) + (" …" if len(o.values) > _MOST_VALUES else ""),
-        )
-        for o in ran.outputs
-    ]
+def _print_predictions(ran: RunResult, *, is_saved: bool) -> None:
     if ran.rows:
-        table([name.upper() for name in ran.rows[0]], [list(row.values()) for row in ran.rows])
-        if hidden := ran.outputs[0].shape[0] - len(ran.rows):
-            echo(f"and {hidden:,} more: --output FILE.csv saves all")
+        names = list(ran.rows[0])
+        table([name.upper() for name in names], [[row.get(name, "") for name in names] for row in ran.rows])
+        if (hidden := ran.outputs[0].shape[0] - len(ran.rows)) > 0:
+            echo(f"and {hidden:,} more" if is_saved else f"and {hidden:,} more: --output FILE.csv saves all")
     else:
-        table(["OUTPUT", "TYPE", "VALUES"], rows)
+        table(["OUTPUT", "TYPE", "VALUES"], [(o.name, f"{o.dtype}{o.shape}", _first(o.values)) for o in ran.outputs])
     print_data_report(ran.notices)
+
+
+def _first(values: list[str]) -> str:
+    return " ".join(values[:_MOST_VALUES]) + (" …" if len(values) > _MOST_VALUES else "")
+
+
+def _print_hardware(ran: RunResult, target: Target, hardware: dict[str, str], *, nodes: bool) -> None:
+    echo()
+    echo(f"{style('ran', fg='green', bold=True)} on {target.provider.execution} in {ran.seconds * 1000:.1f} ms")
+    if elsewhere := [node.name for node in ran.nodes if node.provider != target.provider.execution]:
+        echo(f"not on {target.provider.execution}: {few(elsewhere, _MOST_NAMED)}")
+    if nodes:
+        fields([("device", hardware["device"]), ("driver", hardware["driver"]), ("runtime", ran.runtime)])
+        echo()
+        counted = Counter((node.provider, node.operator) for node in ran.nodes)
+        table(["NODES", "OPERATOR", "RAN ON"], [(n, name, where) for (where, name), n in counted.most_common()])
 
 
 def _print_conformance(found: Conformance) -> None:

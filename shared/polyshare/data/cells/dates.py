@@ -9,11 +9,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 import numpy as np
+import pyarrow as pa
 import pyarrow.compute as pc
 
 from polyshare.data.cells import words
 from polyshare.data.options import Options
-from polyshare.data.table import Cells, distinct, texts
+from polyshare.data.table import Cells, distinct
 
 ORDERS = ("dmy", "mdy", "ymd")
 _TIME = (
@@ -71,12 +72,13 @@ def looks_like(text: str) -> bool:
 
 
 def read(cells: Cells, options: Options) -> Dates:
-    values, codes = distinct(pc.replace_substring_regex(texts(cells), _TIME, ""))
+    moments, rows = distinct(cells)
+    values, codes = distinct(pa.chunked_array([pc.replace_substring_regex(moments, _TIME, "")]))
     trimmed = [text.strip() for text in values.to_pylist()]
     absent = words.missing_values(options)
     readings = [{} if text.lower() in absent else _readings(text) for text in trimmed]
     days = {order: np.array([one.get(order, np.nan) for one in readings], np.float64) for order in ORDERS}
-    return Dates(days, np.array([text.lower() in absent for text in trimmed], bool), codes)
+    return Dates(days, np.array([text.lower() in absent for text in trimmed], bool), codes[rows])
 
 
 def orders(columns: Sequence[Dates]) -> list[str]:

@@ -23,6 +23,7 @@ _LOOKS_LIKE = re.compile(
 )
 _SAMPLE = 200  # rows that show how a file writes numbers
 _MAX_LENGTH = 64  # a longer text is not a number
+_ADVICE = "--param decimal=point or decimal=comma"
 
 
 @dataclass(frozen=True)
@@ -46,8 +47,11 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
     found = None
     if cells.type != pa.string():
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
-    elif _assumed(table, options, has_commas=False) == ".":
+    elif _assumed(table, options, has_commas=False) == "." and "," not in _needed_earlier(table, name):
         found = _plain(cells, room)
+        if found and table.habits and (row := pc.index(pc.match_substring(cells, "."), True).as_py()) >= 0:
+            table.habits.marks[name] = {"."}
+            table.habits.use(name, ".", table.where(row, name))
     found = found or _spelled(table, name, options)
     codes = [float(word) for word in options.missing or () if words.MISSING_NUMBER.fullmatch(word)]
     return replace(found, values=np.where(np.isin(found.values, codes), np.nan, found.values)) if codes else found
@@ -59,7 +63,7 @@ def decimal_mark(table: Table) -> str:
         heads = (cells[:_SAMPLE] for cells in table.columns.values() if cells.type == pa.string())
         sample = pa.chunked_array([chunk for cells in heads for chunk in cells.chunks], pa.string())
         bare = pc.replace_substring_regex(_normal(sample.unique()), f"{_CURRENCY}| ?%", "")
-        table.decimal_marks.append(_shown(*_fits(bare)))
+        table.decimal_marks.append(_only(_needed(*_fits(bare))))
     return table.decimal_marks[0]
 
 
@@ -93,20 +97,15 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
     point, comma = point & ~missing, comma & ~missing
     as_point, as_comma = _parsed(values, point, "."), _parsed(values, comma, ",")
     unclear = point & comma & (as_point != as_comma)  # such as 1,234
-    mark, assumed, ambiguous = _shown(point, comma), "", None
-    if unclear.any() and not mark:
+    needed = _needed(point, comma) | _needed_earlier(table, name)
+    if table.habits and needed:
+        table.habits.marks[name] = needed
+        table.habits.check(name, [_only(needed) or options.decimal], table.where(0), _ADVICE)
+    mark, assumed, ambiguous = _only(needed), "", None
+    if unclear.any():
         has_commas = pc.any(pc.match_substring(values.filter(unclear), ",")).as_py()
-        if np.any(point != comma):  # the column shows both marks, so the rest of the file can't decide
-            mark = options.decimal or ""
-        else:
-            mark = _assumed(table, options, has_commas=has_commas)
-        where = table.where(int(np.argmax(unclear[codes])), name)
-        sign = "comma" if has_commas else "point"
-        advice = "--param decimal=point or decimal=comma"
-        if not mark:
-            ambiguous = Unreadable(f"{where}: the {sign} can mark decimals or thousands. Choose with {advice}")
-        elif has_commas == (mark == ".") and not options.decimal:
-            assumed = f"{where}: {sign}s are read as marks of thousands ({advice})"
+        row = int(np.argmax(unclear[codes]))
+        mark, assumed, ambiguous = _decide(table, name, row, needed, options, has_commas=has_commas)
     parsed = np.where(comma & (~point | (mark == ",")), as_comma, as_point)
     for sign, infinity in ((r"\+?", np.inf), ("-", -np.inf)):
         parsed[flags(pc.match_substring_regex(values, f"^{sign}inf(inity)?$")) & ~missing] = infinity
@@ -116,10 +115,39 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
     return Numbers(parsed[codes], others, unit, assumed, ambiguous)
 
 
+def _decide(
+    table: Table, name: str, row: int, needed: set[str], options: Options, *, has_commas: bool
+) -> tuple[str, str, Unreadable | None]:
+    """The decimal mark for cells such as 1,234, the first in `row`; a notice; and an error if nothing decides."""
+    where, sign = table.where(row, name), "comma" if has_commas else "point"
+    if needed:  # if the column needs both marks, the rest of the file can't decide
+        mark = _only(needed) or options.decimal or ""
+    else:
+        mark = _assumed(table, options, has_commas=has_commas)
+    if not mark:
+        return "", "", Unreadable(f"{where}: the {sign} can mark decimals or thousands. Choose with {_ADVICE}")
+    if table.habits:
+        where = table.habits.use(name, mark, where)
+    marks = "thousands" if has_commas == (mark == ".") else "decimals"
+    if marks == "thousands" and not needed and not options.decimal:
+        return mark, f"{where}: {sign}s are read as marks of thousands ({_ADVICE})", None
+    if table.habits and mark != (options.decimal or _usual(table, options, has_commas=has_commas)):
+        return mark, f"{where}: {sign}s are read as marks of {marks}, as other cells show ({_ADVICE})", None
+    return mark, "", None
+
+
+def _needed_earlier(table: Table, name: str) -> set[str]:
+    """The decimal marks that a column needed in earlier parts of its table."""
+    return table.habits.marks.get(name, set()) if table.habits else set()
+
+
 def _assumed(table: Table, options: Options, *, has_commas: bool) -> str:
     """The decimal mark of a column whose own cells don't show it; empty if nothing does."""
-    if shown := options.decimal or decimal_mark(table):
-        return shown
+    return options.decimal or decimal_mark(table) or _usual(table, options, has_commas=has_commas)
+
+
+def _usual(table: Table, options: Options, *, has_commas: bool) -> str:
+    """The decimal mark if no cell of the table shows one."""
     if not has_commas and table.separator != ";":
         return "."
     if options.trained_decimal:
@@ -155,12 +183,14 @@ def _fits(values: Any) -> tuple[np.ndarray, np.ndarray]:
     return point, comma
 
 
-def _shown(point: np.ndarray, comma: np.ndarray) -> str:
-    """The decimal mark that some texts need; empty if none needs one, or if they need both."""
-    needs_point, needs_comma = np.any(point & ~comma), np.any(comma & ~point)
-    if needs_point == needs_comma:
-        return ""
-    return "." if needs_point else ","
+def _needed(point: np.ndarray, comma: np.ndarray) -> set[str]:
+    """The decimal marks that some texts need."""
+    return {mark for mark, needs in ((".", point & ~comma), (",", comma & ~point)) if needs.any()}
+
+
+def _only(marks: set[str]) -> str:
+    """The only mark; empty if there is none, or both."""
+    return next(iter(marks)) if len(marks) == 1 else ""
 
 
 def _parsed(values: Any, fits: np.ndarray, mark: str) -> np.ndarray:

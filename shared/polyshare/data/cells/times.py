@@ -10,7 +10,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from polyshare.data.cells import dates
-from polyshare.data.table import Cells, flags, texts
+from polyshare.data.table import Cells, distinct, flags
 
 HOURS = 24
 PERIODS = {"hour": HOURS, "weekday": 7, "month": 12}
@@ -51,13 +51,14 @@ def feature(days: np.ndarray, described: Mapping[str, Any]) -> np.ndarray:
 
 
 def _hours(cells: Cells, pattern: str) -> np.ndarray:
-    found = pc.extract_regex(pc.utf8_lower(texts(cells)), pattern)
+    values, codes = distinct(cells)
+    found = pc.extract_regex(pc.utf8_lower(values), pattern)
 
     def number(name: str) -> np.ndarray:
         digits = pc.utf8_lpad(pc.struct_field(found, name), 1, "0")
-        return np.asarray(digits.cast(pa.float64()).to_numpy())
+        return np.asarray(digits.cast(pa.float64()).to_numpy(zero_copy_only=False))
 
     half = pc.struct_field(found, "half").fill_null("")
     hour = number("hour")
     hour = np.where(flags(pc.equal(half, "")), hour, hour % 12 + 12 * flags(pc.equal(half, "p")))
-    return np.asarray(hour + number("minute") / 60 + number("second") / 3600)
+    return np.asarray((hour + number("minute") / 60 + number("second") / 3600)[codes])

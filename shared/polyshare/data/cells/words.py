@@ -38,7 +38,11 @@ def missing_values(options: Options) -> frozenset[str]:
 def read(cells: Cells) -> tuple[list[str], np.ndarray]:
     """The texts of a column without spaces around them, and for each row the position of its text."""
     values, codes = distinct(cells)
-    return [text.strip().strip("\0\ufeff\u200b") for text in values.to_pylist()], codes
+    return list(map(trimmed, values.to_pylist())), codes
+
+
+def trimmed(text: str) -> str:
+    return text.strip().strip("\0\ufeff\u200b")
 
 
 def count(columns: Iterable[Cells], options: Options) -> Counter[str]:

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import codecs
+import io
 import itertools
 import re
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data.files.sources import Bytes
+from polyshare.data.files.sources import BEGINNING, Bytes, Source
 from polyshare.data.report import Report, Unreadable
 
 _MARKS = {
@@ -25,6 +28,7 @@ _UTF16_ZEROS = 0.25  # UTF-16 has more than this share of zero bytes,
 _UTF16_SKEW = 10  # and over this many times as many in one half of its characters as in the other
 _BYTES_PER_CONTROL = 50  # a text has at most one control character in this many bytes
 _SAMPLED_WORDS = 5000  # words outside ASCII that show the character set
+_SAMPLED_CHUNKS = 4  # of a long file, in which these words are searched
 _INTACT_PER_DAMAGED = 5  # damaged UTF-8 has more intact letters outside ASCII than this for each damaged one
 _OTHER_SCRIPT = 0.6  # a text is not Latin if a larger share of the sample is in whole words outside ASCII
 _LATIN = ("cp1252", "cp1250", "mac_roman", "cp850")
@@ -51,23 +55,76 @@ def utf8(file: str, data: Bytes, stated: str | None, report: Report, *, partial:
     start = bytes(data[:_START])
     charset = _wide_charset(start)
     if charset is None:
-        if len(re.findall(rb"[\x02-\x08\x0e-\x19]", start)) > len(start) / _BYTES_PER_CONTROL:
-            raise Unreadable(f"{file} is not text: save it as CSV, xlsx or Parquet")
+        _check_text(file, start)
         end = max(data.rfind(b"\n"), data.rfind(b"\r")) + 1 if partial else len(data)
         begin = len(codecs.BOM_UTF8) if start.startswith(codecs.BOM_UTF8) else 0
         buffer = pa.py_buffer(data)[begin:end]
         if _is_utf8(buffer):
             return buffer
-        charset = stated or _guess(data)
-        if not stated:
-            report.notice(f"{file} is not UTF-8, and is read as {charset} (--param charset=NAME)")
+        charset = stated or _guessed(file, data, report)
     try:
         return pa.py_buffer(codecs.getincrementaldecoder(charset)().decode(bytes(data), not partial).encode())
     except UnicodeDecodeError as error:
-        line = bytes(data[: error.start]).count(b"\n") + 1
-        raise Unreadable(
-            f"{file}, line {line} is not {charset}: save the file as UTF-8, or use --param charset=NAME"
-        ) from error
+        raise _undecodable(file, bytes(data[: error.start]).count(b"\n") + 1, charset) from error
+
+
+@dataclass(frozen=True)
+class Text:
+    """A text file that is read piece by piece, as often as needed."""
+
+    source: Source
+    charset: str
+
+    @classmethod
+    def of(cls, source: Source, stated: str | None, report: Report) -> Text:
+        """Finds the character set as `utf8` does, and checks the whole file. Raises Unreadable."""
+        start = next(source.chunks(), b"")[:_START]
+        charset = _wide_charset(start)
+        if charset is None:
+            _check_text(source.name, start)
+            if _first_bad_line(source, "utf-8") is None:
+                return cls(source, "utf-8-sig")
+            foreign = (chunk for chunk in source.chunks() if not chunk.isascii())
+            charset = stated or _guessed(source.name, b"".join(itertools.islice(foreign, _SAMPLED_CHUNKS)), report)
+        if line := _first_bad_line(source, charset):
+            raise _undecodable(source.name, line, charset)
+        return cls(source, charset)
+
+    @contextmanager
+    def open(self) -> Iterator[io.TextIOWrapper]:
+        with self.source.unpacked() as file:
+            yield io.TextIOWrapper(file, self.charset, newline="")
+
+    def beginning(self) -> bytes:
+        """The first characters in UTF-8."""
+        with self.open() as file:
+            return file.read(BEGINNING).encode()
+
+
+def _check_text(file: str, start: bytes) -> None:
+    if len(re.findall(rb"[\x02-\x08\x0e-\x19]", start)) > len(start) / _BYTES_PER_CONTROL:
+        raise Unreadable(f"{file} is not text: save it as CSV, xlsx or Parquet")
+
+
+def _guessed(file: str, data: Bytes, report: Report) -> str:
+    charset = _guess(data)
+    report.notice(f"{file} is not UTF-8, and is read as {charset} (--param charset=NAME)")
+    return charset
+
+
+def _first_bad_line(source: Source, charset: str) -> int | None:
+    decoder, line = codecs.getincrementaldecoder(charset)(), 1
+    for chunk in itertools.chain(source.chunks(), [b""]):
+        try:
+            decoder.decode(chunk, final=not chunk)
+        except UnicodeDecodeError as error:
+            return line + error.object[: error.start].count(b"\n")
+        line += chunk.count(b"\n")
+    return None
+
+
+def _undecodable(file: str, line: int, charset: str) -> Unreadable:
+    return Unreadable(f"{file}, line {line} is not {charset}: save the file as UTF-8, or use --param charset=NAME")
 
 
 def _wide_charset(start: bytes) -> str | None:

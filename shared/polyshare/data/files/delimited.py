@@ -7,8 +7,9 @@ import io
 import itertools
 import re
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import Any, TypeVar
 
 import numpy as np
 import pyarrow as pa
@@ -16,9 +17,10 @@ import pyarrow.csv
 
 from polyshare.data.cells import numbers
 from polyshare.data.files import grid, header
+from polyshare.data.files.charsets import Text
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
-from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, key
+from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, columns_of, key
 
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 _SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
@@ -37,36 +39,64 @@ _SPACE_WEIGHT = 0.95
 # The lines of a real quoted text can each have a few separators by chance.
 _CHANCE_CELLS, _CHANCE_CELLS_WITH_TABS = 3, 1
 _MIN_BLOCK, _BLOCK_PER_COLUMN = 1024**2, 16 * 1024  # bytes that Arrow parses at once
+_T = TypeVar("_T")
 
 
 def read(file: str, text: Any, options: Options, report: Report, expected: header.Expected, most: int | None) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
-    csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
-    head = _head(file, text, options.skip)
-    stated = _excel_separator(head)
-    separator = options.separator or stated or _guess_separator(file, head, expected)
-    rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated))
-    quoted = all(line.startswith(('"', "#")) for line in head)
-    top, rows = header.find(file, rows, options, report, expected, quoted=quoted)
-    is_spaced = separator == " " or any(f'{separator} "' in line for line in head)
+    top, rows, separator, is_spaced = _start(file, text, options, report, expected)
     body = None
     if not is_spaced and most is None:
-        body = _regular(text, separator, top)
-    columns, numbered = body or grid.collect(file, itertools.islice(rows, most), top.width, report)
-    return grid.table(file, top, columns, numbered, separator, report)
+        body = _regular(text, separator, top.width, top.line, skip=top.line - 1)
+    body = body or columns_of(grid.whole_rows(file, itertools.islice(rows, most), top.width, report), top.width)
+    return grid.table(file, top, *body, separator, report)
+
+
+def parts(
+    file: str, text: Text, options: Options, report: Report, expected: header.Expected, size: int
+) -> Iterator[Table]:
+    """Like `read`, in parts of about `size` characters."""
+    top, _, separator, is_spaced = _start(file, text, options, report, expected)
+
+    def pieces() -> Iterator[tuple[list[Cells], np.ndarray]]:
+        rest, line = itertools.islice(lines(file, text), top.line - 1, None), top.line
+        while block := take(rest, size):
+            regular = None if is_spaced else _regular("".join(block).encode(), separator, top.width, line)
+            if regular is None:
+                break
+            yield regular
+            line += len(block)
+        numbered = records(file, itertools.chain(block, rest), separator, report, first=line)
+        rows = grid.whole_rows(file, numbered, top.width, report)
+        while some := take(rows, size, lambda row: sum(map(len, row[1])) + top.width):
+            yield columns_of(some, top.width)
+
+    return grid.tables(file, top, pieces(), separator, report)
+
+
+def take(rows: Iterator[_T], size: int, length: Callable[[Any], int] = len) -> list[_T]:
+    """The next rows, of about `size` characters together. They are enough to show how the file writes its cells."""
+    found: list[_T] = []
+    while size > 0 and (more := list(itertools.islice(rows, header.ROWS))):
+        found += more
+        size -= sum(map(length, more))
+    return found
 
 
 def lines(file: str, text: Any) -> Iterator[str]:
-    """The lines of a text with their ends. Raises Unreadable at one that is too long."""
-    reader = io.TextIOWrapper(pa.BufferReader(text), "utf-8", newline="")
-    for number, line in enumerate(iter(lambda: reader.readline(MAX_LINE + 1), ""), 1):
-        if len(line) > MAX_LINE:
-            raise Unreadable(f"{file}, line {number} is longer than {MAX_LINE >> 20} MiB, which is the limit")
-        yield line
+    """The lines of a Text or of an Arrow buffer, with their ends. Raises Unreadable at one that is too long."""
+    opened = text.open() if isinstance(text, Text) else io.TextIOWrapper(pa.BufferReader(text), "utf-8", newline="")
+    with opened as reader:
+        for number, line in enumerate(iter(partial(reader.readline, MAX_LINE + 1), ""), 1):
+            if len(line) > MAX_LINE:
+                raise Unreadable(f"{file}, line {number} is longer than {MAX_LINE >> 20} MiB, which is the limit")
+            yield line
 
 
-def records(file: str, text: Iterable[str], separator: str, report: Report, skip: int = 0) -> Iterator[Row]:
-    """The rows of a text. A quotation mark that is never closed properly is part of its cell."""
+def records(
+    file: str, text: Iterable[str], separator: str, report: Report, skip: int = 0, first: int = 1
+) -> Iterator[Row]:
+    """The rows of a text that starts in line `first`. A quotation mark that is never closed is part of its cell."""
     rest, again, used = itertools.islice(text, skip, None), deque[str](), list[str]()
 
     def feed() -> str | None:
@@ -82,7 +112,7 @@ def records(file: str, text: Iterable[str], separator: str, report: Report, skip
         return csv.reader(source, delimiter=separator, skipinitialspace=True, **more)
 
     chance_cells = _CHANCE_CELLS_WITH_TABS if separator == "\t" else _CHANCE_CELLS
-    number = skip + 1
+    number = first + skip
     while True:
         try:
             for cells in reader(iter(feed, None), strict=True):
@@ -108,6 +138,20 @@ def records(file: str, text: Iterable[str], separator: str, report: Report, skip
         used.clear()
         yield number, cells
         number += 1
+
+
+def _start(
+    file: str, text: Any, options: Options, report: Report, expected: header.Expected
+) -> tuple[header.Top, Iterator[Row], str, bool]:
+    """The start of the table, its rows, its separator, and whether spaces follow that."""
+    csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
+    head = _head(file, text, options.skip)
+    stated = _excel_separator(head)
+    separator = options.separator or stated or _guess_separator(file, head, expected)
+    rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated))
+    quoted = all(line.startswith(('"', "#")) for line in head)
+    top, rows = header.find(file, rows, options, report, expected, quoted=quoted)
+    return top, rows, separator, separator == " " or any(f'{separator} "' in line for line in head)
 
 
 def _head(file: str, text: Any, skip: int) -> list[str]:
@@ -194,14 +238,14 @@ def _is_one_number(cell: str) -> bool:
     return numbers.looks_like(cell) and not cell.endswith(",") and " " not in cell
 
 
-def _regular(text: Any, separator: str, top: header.Top) -> tuple[list[Cells], np.ndarray] | None:
-    """The columns and line numbers below the header; None unless each line is one whole row."""
-    names = [str(at) for at in range(top.width)]
-    block = min(max(_MIN_BLOCK, top.width * _BLOCK_PER_COLUMN), MAX_LINE // 2)
+def _regular(text: Any, separator: str, width: int, first: int, skip: int = 0) -> tuple[list[Cells], np.ndarray] | None:
+    """The columns and line numbers of rows that start in line `first`; None unless each line is one whole row."""
+    names = [str(at) for at in range(width)]
+    block = min(max(_MIN_BLOCK, width * _BLOCK_PER_COLUMN), MAX_LINE // 2)
     try:
         found = pyarrow.csv.read_csv(
             pa.BufferReader(text),
-            pyarrow.csv.ReadOptions(column_names=names, skip_rows=top.line - 1, block_size=block),
+            pyarrow.csv.ReadOptions(column_names=names, skip_rows=skip, block_size=block),
             pyarrow.csv.ParseOptions(delimiter=separator, ignore_empty_lines=False),
             pyarrow.csv.ConvertOptions(column_types=dict.fromkeys(names, pa.string()), check_utf8=False),
         )
@@ -210,4 +254,4 @@ def _regular(text: Any, separator: str, top: header.Top) -> tuple[list[Cells], n
     buffers = (chunk.buffers()[2] for column in found.columns for chunk in column.chunks)
     if any(b"\n" in data or b"\r" in data for data in map(bytes, buffers)):
         return None
-    return found.columns, np.arange(top.line, top.line + len(found))
+    return found.columns, np.arange(first, first + len(found))

@@ -6,6 +6,7 @@ import io
 import re
 import zipfile
 from dataclasses import replace
+from typing import Any
 from urllib.parse import unquote
 
 import numpy as np
@@ -13,7 +14,7 @@ import pyarrow as pa
 
 from polyshare.data.files import arff, charsets, delimited, records
 from polyshare.data.files.header import Expected
-from polyshare.data.files.sources import BEGINNING, Source, check_unpacked, naming
+from polyshare.data.files.sources import BEGINNING, Bytes, Source, check_unpacked, naming
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Table
@@ -40,26 +41,44 @@ def read(
     A `partial` file is only the beginning of a text.
     """
     file, data = source.name, source.read(partial=partial)
-    start = bytes(data[:100])
-    for pattern, problem in _NOT_DATA.items():
-        if re.match(pattern, start):
-            raise Unreadable(f"{file} {problem}")
     with naming(file):
-        if source.suffix == ".parquet" or start.startswith(b"PAR1\x15"):
+        kind = binary_format(source, data)
+        if kind == "parquet":
             table = records.of_parquet(file, data, report, most)
-        elif start.startswith(b"PK\x03\x04"):
+        elif kind == "xlsx":
             from polyshare.data.files import sheets  # late: openpyxl is slow to import
 
             table = sheets.read(file, data, options, report, expected, most)
         else:
             text = charsets.utf8(file, data, options.charset, report, partial=partial)
-            if source.suffix == ".arff" or arff.START.match(bytes(text[:BEGINNING])):
+            kind = text_format(source, text)
+            if kind == "arff":
                 table = arff.read(file, text, report, most)
-            elif source.suffix in (".json", ".jsonl", ".ndjson") or re.match(rb'\s*\[?\s*\{\s*"', bytes(text[:100])):
-                table = records.of_json(file, text, report, most)
+            elif kind == "json":
+                table = records.of_json(file, text, report, most, originals=options.originals)
             else:
                 table = delimited.read(file, text, options, report, expected, most)
-    return _with_partitions(table, source)
+    return with_partitions(table, source)
+
+
+def binary_format(source: Source, data: Bytes) -> str | None:
+    """`parquet` or `xlsx`, by a file's first bytes; None for a text. Raises Unreadable if it is not data."""
+    start = bytes(data[:100])
+    for pattern, problem in _NOT_DATA.items():
+        if re.match(pattern, start):
+            raise Unreadable(f"{source.name} {problem}")
+    if source.suffix == ".parquet" or start.startswith(b"PAR1\x15"):
+        return "parquet"
+    return "xlsx" if start.startswith(b"PK\x03\x04") else None
+
+
+def text_format(source: Source, text: Any) -> str:
+    """`arff`, `json` or `delimited`, by the beginning of a text in UTF-8."""
+    if source.suffix == ".arff" or arff.START.match(bytes(text[:BEGINNING])):
+        return "arff"
+    if source.suffix in (".json", ".jsonl", ".ndjson") or re.match(rb'\s*\[?\s*\{\s*"', bytes(text[:100])):
+        return "json"
+    return "delimited"
 
 
 def arrays(source: Source) -> dict[str, np.ndarray]:
@@ -87,7 +106,7 @@ def sample(source: Source) -> np.ndarray | None:
         return None
 
 
-def _with_partitions(table: Table, source: Source) -> Table:
+def with_partitions(table: Table, source: Source) -> Table:
     """Spark and pandas keep some columns in the names of folders, such as year=2024."""
     pairs = (map(unquote, folder.split("=", 1)) for folder in source.folders if "=" in folder[1:])
     added = {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 import numpy as np
 import pyarrow as pa
@@ -12,7 +13,7 @@ import pyarrow.compute as pc
 from polyshare.data.cells import dates, numbers
 from polyshare.data.files.header import FEW, Top, is_comment
 from polyshare.data.report import Report, Unreadable, counted, listed
-from polyshare.data.table import Cells, Row, Table, check_size, columns_of, flags, texts
+from polyshare.data.table import Cells, Row, Table, check_size, flags, texts
 
 TOTAL = re.compile(
     r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|итого|合计|合計):?",
@@ -25,36 +26,64 @@ _MIN_SENTENCES = 3  # among its first rows, that make a column one of sentences
 _LISTED_LINES = 5
 
 
-def collect(file: str, rows: Iterable[Row], width: int, report: Report) -> tuple[list[Cells], np.ndarray]:
-    """The columns and line numbers of rows. Raises Unreadable at a row of another width."""
+def whole_rows(file: str, rows: Iterable[Row], width: int, report: Report) -> Iterator[Row]:
+    """The rows without comments and footnotes. Raises Unreadable at a row of another width."""
     comments: list[int] = []
     notes: list[Row] = []  # allowed only at the end
-
-    def whole() -> Iterator[Row]:
-        for line, cells in rows:
-            if len(cells) != width and not "".join(cells).strip(" \t\0\x1a"):
-                yield line, [""] * width
-            elif len(cells) == width or _has_empty_margin(cells, width):
-                if notes and any(cells):
-                    raise _ragged(file, notes[0], width)
-                yield line, cells[:width]
-            elif is_comment(cells) or (cells[0].startswith("#") and len(cells) <= width / 2):
-                comments.append(line)
-            elif _extends_footnotes(notes, cells, width):
-                notes.append((line, cells))
-            elif notes:
+    for line, cells in rows:
+        if len(cells) != width and not "".join(cells).strip(" \t\0\x1a"):
+            yield line, [""] * width
+        elif len(cells) == width or _has_empty_margin(cells, width):
+            if notes and any(cells):
                 raise _ragged(file, notes[0], width)
-            else:
-                raise _ragged(file, (line, cells), width)
-
-    found = columns_of(whole(), width)
+            yield line, cells[:width]
+        elif is_comment(cells) or (cells[0].startswith("#") and len(cells) <= width / 2):
+            comments.append(line)
+        elif _extends_footnotes(notes, cells, width):
+            notes.append((line, cells))
+        elif notes:
+            raise _ragged(file, notes[0], width)
+        else:
+            raise _ragged(file, (line, cells), width)
     _left_out(file, comments, "comment", report)
     _left_out(file, [line for line, _ in notes], "footnote", report)
-    return found
 
 
 def table(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: Report) -> Table:
     """The rows of data among these cells."""
+    return next(tables(file, top, [(columns, lines)], separator, report))
+
+
+def tables(
+    file: str, top: Top, pieces: Iterable[tuple[list[Cells], np.ndarray]], separator: str, report: Report
+) -> Iterator[Table]:
+    """Like `table`, for consecutive pieces of a file. The last two become one part, which shows the footer."""
+    held: list[Table] = []
+    for columns, lines in pieces:
+        if len(part := _data_rows(file, top, columns, lines, separator, report)):
+            held.append(_with_columns_of(held[0], part) if held else part)
+        if len(held) > 2:
+            yield held.pop(0)
+    if not held:
+        raise Unreadable(f"{file} has a header and no rows")
+    chunks = {name: [chunk for part in held for chunk in part.columns[name].chunks] for name in held[0].columns}
+    joined = {name: pa.chunked_array(found) for name, found in chunks.items()}
+    last = replace(held[0], columns=joined, lines=np.concatenate([part.lines for part in held]))
+    yield _without_footer(last, report)
+
+
+def _with_columns_of(earlier: Table, part: Table) -> Table:
+    """A part with the columns of an earlier one. Each lacks the unnamed columns that are empty in its own rows."""
+    if not part.has_header and len(part.columns) > len(earlier.columns):
+        raise Unreadable(
+            f"{part.where(0)}: from here on, more columns have values than above. Add a header to the file"
+        )
+    empty = pa.chunked_array([pa.repeat("", len(part))])
+    return replace(earlier, columns={name: part.columns.get(name, empty) for name in earlier.columns}, lines=part.lines)
+
+
+def _data_rows(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: Report) -> Table:
+    """The rows without empty ones, repeated headers and comments."""
     found = named(file, top.names, columns, lines, separator, report)
     first = pc.ascii_trim_whitespace(columns[0])
     dropped = {"empty row": _rows_like(columns, first, [""] * len(columns))}
@@ -68,10 +97,7 @@ def table(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separato
         is_at_the_end = what == "empty row" and len(rows) and rows[0] == len(lines) - len(rows)
         if not is_at_the_end:
             _left_out(file, lines[rows].tolist(), what, report)
-    found = _without_footer(found.without(np.concatenate(list(dropped.values()))), report)
-    if not len(found):
-        raise Unreadable(f"{file} has a header and no rows")
-    return found
+    return found.without(np.concatenate(list(dropped.values())))
 
 
 def named(

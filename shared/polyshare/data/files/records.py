@@ -2,41 +2,60 @@
 
 from __future__ import annotations
 
+import io
 import itertools
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import IO, Any
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.files import delimited, grid
+from polyshare.data.files import delimited, grid, header
+from polyshare.data.files.charsets import Text
 from polyshare.data.files.sources import Bytes, check_unpacked
+from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Cells, Table, as_text, check_size, flags
 
 _BATCH = 2000  # JSON rows that are converted at once
+_PARQUET_BUFFER = 64 * 1024  # bytes of each column; without it, a whole row group is read at once
 _STRINGS = (pa.string(), pa.large_string(), pa.string_view())
 _RARE_SHARE = 0.5  # a field is rare if a smaller share of the rows has a value for it
 
 
 def of_parquet(file: str, data: Bytes, report: Report, most: int | None) -> Table:
-    import pyarrow.parquet  # late: it is slow to import, and only this format needs it
-
-    parquet = pyarrow.parquet.ParquetFile(pa.BufferReader(pa.py_buffer(data)))
-    about = parquet.metadata
-    check_size(file, about.num_rows, about.num_columns)
-    check_unpacked(file, sum(about.row_group(at).total_byte_size for at in range(about.num_row_groups)), len(data))
-    if not about.num_rows:
-        raise Unreadable(f"{file} has no rows")
+    parquet = _open_parquet(file, pa.BufferReader(pa.py_buffer(data)), len(data))
     found = parquet.read() if most is None else pa.Table.from_batches([next(parquet.iter_batches(most))])
     return of_arrow(file, found.replace_schema_metadata(parquet.schema_arrow.metadata), report)
 
 
-def of_arrow(file: str, found: Any, report: Report, first: int = 1) -> Table:
+def parquet_parts(file: str, opened: IO[bytes], options: Options, report: Report, size: int) -> Iterator[Table]:
+    """The rows of a Parquet file, in parts of about `size` bytes of numbers."""
+    parquet = _open_parquet(file, opened, opened.seek(0, io.SEEK_END), buffer_size=_PARQUET_BUFFER, pre_buffer=False)
+    rows, first = max(header.ROWS, size // (8 * parquet.metadata.num_columns)), 1
+    for batch in parquet.iter_batches(rows, use_threads=False):
+        found = pa.Table.from_batches([batch]).replace_schema_metadata(parquet.schema_arrow.metadata)
+        yield of_arrow(file, found, report, first, originals=options.originals)
+        first += len(batch)
+
+
+def _open_parquet(file: str, opened: Any, size: int, **options: Any) -> Any:
+    import pyarrow.parquet  # late: it is slow to import, and only this format needs it
+
+    parquet = pyarrow.parquet.ParquetFile(opened, **options)
+    about = parquet.metadata
+    check_size(file, about.num_rows, about.num_columns)
+    check_unpacked(file, sum(about.row_group(at).total_byte_size for at in range(about.num_row_groups)), size)
+    if not about.num_rows:
+        raise Unreadable(f"{file} has no rows")
+    return parquet
+
+
+def of_arrow(file: str, found: Any, report: Report, first: int = 1, *, originals: bool = False) -> Table:
     """A table of Arrow. `first` is the number of its first row."""
     index = (found.schema.pandas_metadata or {}).get("index_columns", [])
     while any(pa.types.is_struct(kind) for kind in found.schema.types):
@@ -44,20 +63,42 @@ def of_arrow(file: str, found: Any, report: Report, first: int = 1) -> Table:
     pairs = zip(found.column_names, map(_cells, found.columns), strict=True)
     columns = sorted(pairs, key=lambda pair: pair[0] not in index)  # pandas stores its index last
     empty = {name: _empty_rows(column) + first for name, column in zip(found.column_names, found.columns, strict=True)}
-    return _table(file, columns, np.arange(first, first + len(found)), report, empty)
+    table = _table(file, columns, np.arange(first, first + len(found)), report, empty)
+    if not originals:
+        return table
+    return replace(table, originals=dict(zip(found.column_names, map(_decoded, found.columns), strict=True)))
 
 
-def of_json(file: str, text: Any, report: Report, most: int | None) -> Table:
+def of_json(file: str, text: Any, report: Report, most: int | None, *, originals: bool = False) -> Table:
     """JSON Lines, or a JSON document with rows or columns."""
     rows: Iterable[tuple[int, Any]]
     if not len(text):
         raise Unreadable(f"{file} is empty")
     if has_lines(text):
-        numbered = enumerate(delimited.lines(file, text), 1)
-        rows = ((number, parse(file, line, number)) for number, line in numbered if line.strip())
+        rows = _parsed(file, _filled_lines(file, text))
     else:
         rows = enumerate(_rows(parse(file, bytes(text))), 1)
-    return _of_rows(file, itertools.islice(rows, most), report)
+    return _of_rows(file, itertools.islice(rows, most), report, originals=originals)
+
+
+def json_parts(file: str, text: Text, options: Options, report: Report, size: int) -> Iterator[Table]:
+    """JSON Lines in parts of about `size` characters. A first pass finds the fields, which any row can lack."""
+    fields: dict[str, Any] = {}
+    for line, row in _parsed(file, _filled_lines(file, text)):
+        if not isinstance(row, dict) or not row.keys() <= fields.keys():
+            fields |= dict.fromkeys(_flat(file, line, row))
+            check_size(file, 1, len(fields))
+    lines = _filled_lines(file, text)
+    while some := delimited.take(lines, size, lambda numbered: len(numbered[1])):
+        yield _of_rows(file, _parsed(file, some), report, list(fields), originals=options.originals)
+
+
+def _filled_lines(file: str, text: Any) -> Iterator[tuple[int, str]]:
+    return ((number, line) for number, line in enumerate(delimited.lines(file, text), 1) if line.strip())
+
+
+def _parsed(file: str, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, Any]]:
+    return ((number, parse(file, line, number)) for number, line in lines)
 
 
 def of_document(file: str, document: Any, report: Report) -> Table:
@@ -148,8 +189,12 @@ def _is_list_of(value: Any, kind: type) -> bool:
     return isinstance(value, list) and bool(value) and all(isinstance(one, kind) for one in value)
 
 
-def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Table:
-    chunks: dict[str, list[Any]] = {}
+def _of_rows(
+    file: str, rows: Iterator[tuple[int, Any]], report: Report, fields: Sequence[str] = (), *, originals: bool = False
+) -> Table:
+    """`fields` are the columns in their order, if they are known."""
+    chunks: dict[str, list[Any]] = {name: [] for name in fields}
+    kept: list[dict[str, Any]] = []
     nested: set[str] = set()
     empty: dict[str, list[int]] = {}  # the lines with an empty text
     lines: list[int] = []
@@ -172,11 +217,15 @@ def _of_rows(file: str, rows: Iterator[tuple[int, Any]], report: Report) -> Tabl
                 chunks[name] = [pa.repeat("", len(lines))]
             chunks[name].append(pa.array(list(map(as_text, values)), pa.string()))
         lines += [line for line, _ in batch]
+        if originals:
+            kept += flat
     if not lines:
         raise Unreadable(f"{file} has no rows")
     cells = {name: pa.chunked_array(parts) for name, parts in chunks.items()}
-    columns = [(name, None if name in nested else cells[name]) for name in _field_order(cells, first, longest)]
-    return _table(file, columns, np.array(lines), report, empty)
+    order = fields or _field_order(cells, first, longest)
+    columns = [(name, None if name in nested else cells[name]) for name in order]
+    unchanged = {name: np.fromiter((row.get(name) for row in kept), object) for name in order if originals}
+    return replace(_table(file, columns, np.array(lines), report, empty), originals=unchanged)
 
 
 def _field_order(columns: dict[str, Cells], first: list[str], longest: list[str]) -> list[str]:

@@ -15,7 +15,7 @@ from polyshare.data.files import grid, header
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
-from polyshare.data.table import Row, Table, as_text
+from polyshare.data.table import Row, Table, as_text, columns_of
 
 _SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
 
@@ -31,7 +31,7 @@ def read(
         sheet, width = _choose(file, book.worksheets, options.sheet, report)
         padded = ((line, cells + [""] * (width - len(cells))) for line, cells in _rows(sheet) if line > options.skip)
         top, rows = header.find(file, padded, options, report, expected)
-        columns, lines = grid.collect(file, itertools.islice(rows, most), top.width, report)
+        columns, lines = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top.width, report), top.width)
     return grid.table(file, top, columns, lines, "", report)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import io
+import itertools
 import mmap
 import zipfile
 import zlib
@@ -11,9 +12,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
-from typing import IO, TypeAlias
+from typing import IO, Any, TypeAlias
 
-from polyshare.data.report import Unreadable
+from polyshare.data.report import Refused, Unreadable
 
 MAX_UNPACKED = 16 * 1024**3
 MAX_RATIO, ANY_RATIO = 500, 128 * 1024**2  # above this many bytes, a file unpacks to at most 500 times its size
@@ -62,20 +63,33 @@ class Source:
             return self.member[0].open(self.member[1])
         return self.path.open("rb") if self.content is None else io.BytesIO(self.content)
 
+    @contextmanager
+    def unpacked(self) -> Iterator[Any]:
+        """The file, open for reading its unpacked bytes."""
+        with naming(self.name), self.open() as file:
+            yield gzip.GzipFile(fileobj=file) if _is_gzip(file) else file
+
+    def chunks(self) -> Iterator[bytes]:
+        """The unpacked bytes, in pieces of the size BEGINNING."""
+        with naming(self.name), self.open() as file:
+            unpacked = gzip.GzipFile(fileobj=file) if _is_gzip(file) else file
+            size = 0
+            while chunk := unpacked.read(BEGINNING):
+                size += len(chunk)
+                if unpacked is not file or not self.is_on_disk:
+                    check_unpacked(self.name, size, file.tell())
+                yield chunk
+
     def read(self, *, partial: bool = False) -> Bytes:
         """The unpacked bytes. A `partial` file can end early, and only its beginning is unpacked."""
-        with naming(self.name), self.open() as file:
-            start = file.read(2)
-            file.seek(0)
-            is_gzip = start == b"\x1f\x8b"
-            if start and not is_gzip and self.is_on_disk:
-                return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
-            unpacked = gzip.GzipFile(fileobj=file) if is_gzip else file
-            data = bytearray()
-            while not (partial and data) and (chunk := unpacked.read(BEGINNING)):
-                data += chunk
-                check_unpacked(self.name, len(data), file.tell())
-            return data
+        if self.is_on_disk:
+            with naming(self.name), self.open() as file:
+                if not _is_gzip(file) and file.read(1):
+                    return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
+        data = bytearray()
+        for chunk in itertools.islice(self.chunks(), 1 if partial else None):
+            data += chunk
+        return data
 
 
 def find(path: Path, name: str = "") -> list[Source]:
@@ -109,7 +123,7 @@ def naming(name: str) -> Iterator[None]:
     """Turn the errors of libraries about a damaged file into Unreadable."""
     try:
         yield
-    except Unreadable:
+    except Refused:
         raise
     except (
         OSError,
@@ -122,6 +136,12 @@ def naming(name: str) -> Iterator[None]:
         zlib.error,
     ) as error:
         raise Unreadable(f"{name} can't be read: {str(error)[:300]}") from error
+
+
+def _is_gzip(file: IO[bytes]) -> bool:
+    start = file.read(2)
+    file.seek(0)
+    return start == b"\x1f\x8b"
 
 
 def _members(source: Source) -> list[Source]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import io
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
@@ -47,10 +47,16 @@ class Sample:
 
 
 def stream(
-    files: Sequence[Source], model: Preprocessor, report: Report, parameters: Mapping[str, str], most: int | None = None
+    files: Sequence[Source],
+    model: Preprocessor,
+    report: Report,
+    parameters: Mapping[str, str],
+    most: int | None = None,
+    *,
+    originals: bool = False,
 ) -> Iterator[Sample]:
     """The samples in these files, with at most `most` rows of each table. Raises Unreadable."""
-    options, stated = _options(parameters), parameters.get("text")
+    options, stated = replace(_options(parameters), originals=originals), parameters.get("text")
     chosen, takes = layout.chosen(files, options), model.about["takes"]
     found = _images_and_sounds(chosen, model, report)
     tables = []

@@ -8,18 +8,18 @@ from __future__ import annotations
 import itertools
 import json
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data.files import charsets, delimited, formats
+from polyshare.data.files import charsets, delimited, formats, parts
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
-from polyshare.data.table import Table, key, texts
+from polyshare.data.table import Table, as_text, key, texts
 
 _PAIRS = (
     ("question", "context"), ("text", "text_pair"), ("sentence1", "sentence2"), ("premise", "hypothesis"),
@@ -36,19 +36,14 @@ _BYTES_PER_WORD = 50  # some scripts have no spaces, so bytes count too
 _SHORT_TEXT = 3  # words; such a column probably has labels
 
 
-def read(source: Source, options: Options, report: Report, stated: str | None, most: int | None) -> Iterable[Table]:
-    return [_read(source, options, report, stated, most)]
-
-
-def _read(source: Source, options: Options, report: Report, stated: str | None, most: int | None) -> Table:
-    """The table in a file; `stated` are the columns that the user named. Raises Unreadable."""
-    known = _known_names(stated)
-    data, expected = source.read(), Expected()
-    if not (options.separator or _OTHER_FORMAT.match(bytes(data[:100]))):
-        with naming(source.name):
-            text = charsets.utf8(source.name, data, options.charset, report, partial=False)
-            if "json" in source.suffix and re.match(rb'\s*\[\s*"', bytes(text[:100])):
-                return _list(source, enumerate(json.loads(bytes(text)), 1), most)
+def read(source: Source, options: Options, report: Report, stated: str | None, most: int | None) -> Iterator[Table]:
+    """The table in a file, in parts; `stated` are the columns that the user named. Raises Unreadable."""
+    known, expected = _known_names(stated), Expected()
+    if not (options.separator or _OTHER_FORMAT.match(next(source.chunks(), b"")[:100])):
+        text = charsets.Text.of(source, options.charset, report)
+        if "json" in source.suffix and re.match(rb'\s*\[\s*"', text.beginning()[:100]):
+            with text.open() as file:
+                return _list(source, enumerate(map(as_text, json.load(file)), 1), most)
         numbered = itertools.islice(enumerate(delimited.lines(source.name, text), 1), options.skip, None)
         lines = ((number, line.rstrip("\r\n")) for number, line in numbered if line.strip())
         numbered_head = list(itertools.islice(lines, _HEAD_LINES))
@@ -61,13 +56,14 @@ def _read(source: Source, options: Options, report: Report, stated: str | None, 
             return _list(source, itertools.chain(numbered_head, lines), most)
         elif not _has_columns(head):
             options, expected = replace(options, separator=_NO_SEPARATOR), Expected(texts=True)
-    table = formats.read(source, options, report, expected, most=most)
-    if _is_header_guessed(table, source, options) and known.isdisjoint(map(key, table.columns)):
-        if not all(map(_NAME.fullmatch, table.columns)):
+    tables = _tables(source, options, report, expected, most)
+    first = next(tables)
+    if _is_header_guessed(first, source, options) and known.isdisjoint(map(key, first.columns)):
+        if not all(map(_NAME.fullmatch, first.columns)):
             report.notice(f"{source.name} has no header (--param header=true)")
-            return formats.read(source, replace(options, header=False), report, expected, most=most)
+            return _tables(source, replace(options, header=False), report, expected, most)
         report.notice(f"the first line of {source.name} is read as its header (--param header=false)")
-    return table
+    return itertools.chain([first], tables)
 
 
 def columns(table: Table, stated: str | None, task: str, report: Report) -> list[str]:
@@ -170,6 +166,16 @@ def _usual_columns(table: Table, sizes: dict[str, float], counts: tuple[int, ...
     return []
 
 
-def _list(source: Source, lines: Iterable[tuple[int, str]], most: int | None) -> Table:
-    numbers, cells = zip(*itertools.islice(lines, most), strict=True)
-    return Table(source.name, {"0": pa.chunked_array([cells], pa.string())}, np.array(numbers), _NO_SEPARATOR, False)
+def _tables(source: Source, options: Options, report: Report, expected: Expected, most: int | None) -> Iterator[Table]:
+    if most is None:
+        return parts.read(source, options, report, expected)
+    return iter([formats.read(source, options, report, expected, most=most)])
+
+
+def _list(source: Source, lines: Iterable[tuple[int, str]], most: int | None) -> Iterator[Table]:
+    rest = itertools.islice(lines, most)
+    while some := delimited.take(rest, parts.SIZE, lambda numbered: len(numbered[1]) + 1):
+        numbers, cells = zip(*some, strict=True)
+        with naming(source.name):
+            column = pa.chunked_array([cells], pa.string())
+        yield Table(source.name, {"0": column}, np.array(numbers), _NO_SEPARATOR, has_header=False)

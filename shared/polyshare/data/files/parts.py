@@ -1,0 +1,46 @@
+"""Reads a long table in parts, so that its length doesn't decide how much memory it needs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from polyshare.data.cells import numbers
+from polyshare.data.files import charsets, delimited, formats, records
+from polyshare.data.files.header import Expected
+from polyshare.data.files.sources import BEGINNING, Source, naming
+from polyshare.data.habits import Habits
+from polyshare.data.options import Options
+from polyshare.data.report import Report
+from polyshare.data.table import Table
+
+SIZE = BEGINNING  # of a part: the characters of a text, or the bytes of numbers in memory
+
+
+def read(source: Source, options: Options, report: Report, expected: Expected, size: int = SIZE) -> Iterator[Table]:
+    """Like `formats.read`. Delimited text, JSON Lines and Parquet come in parts. Raises Unreadable."""
+    habits = Habits()
+    marks: list[str] = []
+    with naming(source.name):
+        for part in _parts(source, options, report, expected, size):
+            marks = marks or [numbers.decimal_mark(part)]  # the first rows show it for the whole file
+            yield replace(formats.with_partitions(part, source), habits=habits, decimal_marks=marks)
+
+
+def _parts(source: Source, options: Options, report: Report, expected: Expected, size: int) -> Iterator[Table]:
+    start = bytes(next(source.chunks(), b""))
+    kind = formats.binary_format(source, start)
+    if kind == "parquet":
+        with source.unpacked() as file:
+            yield from records.parquet_parts(source.name, file, options, report, size)
+        return
+    if kind is None and len(start) >= size:
+        text = charsets.Text.of(source, options.charset, report)
+        kind = formats.text_format(source, beginning := text.beginning())
+        if kind == "delimited":
+            yield from delimited.parts(source.name, text, options, report, expected, size)
+            return
+        if kind == "json" and records.has_lines(beginning):
+            yield from records.json_parts(source.name, text, options, report, size)
+            return
+    yield formats.read(source, options, report, expected)

@@ -1,0 +1,60 @@
+"""Runs a verified translation in this process, on a machine that has no sandbox. The gate admitted its operators."""
+
+from __future__ import annotations
+
+import importlib.util
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from polyshare.domain import decoding
+from polyshare.errors import Unavailable
+from polyshare.hardware.providers import Target
+from polyshare.hardware.run import InputFile, NotRun, RunResult, deliver, request
+from polyshare.sandbox.run import Overloaded
+
+
+def reason(target: Target, cache: Path) -> str | None:
+    """Why this machine has no sandbox for the target; None if it has one."""
+    if sys.platform != "linux":
+        return "it needs Linux"
+    from polyshare.sandbox import environment, installer
+    from polyshare.sandbox.choose import choose
+
+    is_installed = environment.is_installed(environment.resolve(target.provider.environment), cache)
+    if not is_installed and installer.find_uv() is None:
+        return "uv is not installed"
+    try:
+        choose("uv:")
+    except Overloaded:
+        raise
+    except Unavailable:
+        return "bubblewrap is missing or doesn't work, see polyshare doctor"
+    return None
+
+
+def run(
+    model: Path,
+    inputs: Sequence[InputFile],
+    target: Target,
+    *,
+    output: Path | None = None,
+    parameters: Mapping[str, str] = {},
+    keep: Sequence[str] = (),
+) -> RunResult:
+    """Like hardware.run.run, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
+    if missing := [name for name in ("numpy", "pyarrow", "onnxruntime") if importlib.util.find_spec(name) is None]:
+        raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: pip install 'polyshare[predict]'")
+    from polyshare.inference import Refused, running, session
+
+    asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep)
+    where = session.Target(target.provider.execution, target.options, target.allow_cpu)
+    with tempfile.TemporaryDirectory(prefix="polyshare-run-") as name:
+        try:
+            found = running.run(session.ObservedSession(model, where, Path(name)), asked, Path(name))
+        except Refused as error:
+            raise NotRun(str(error)) from error
+        if output is not None:
+            deliver(Path(name, asked["output"]), output)
+    return decoding.convert(found, RunResult)

@@ -1,0 +1,157 @@
+"""Writes answers to a file, batch by batch: as CSV, JSON Lines, Parquet or arrays."""
+
+from __future__ import annotations
+
+import csv
+import json
+import math
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data.report import Refused
+from polyshare.inference.answers import Answers, joined, unused_name
+
+_FORMULA = re.compile(r"\s*[-+=@]")
+_SIGNED_NUMBER = re.compile(r"[-+]([\d.,]*|[\d.]+[eE][-+]?\d+)")
+_JSON_TYPES = {frozenset([int]): pa.int64(), frozenset([bool]): pa.bool_()} | dict.fromkeys(
+    (frozenset([float]), frozenset([int, float])), pa.float64()
+)
+
+
+@dataclass(frozen=True)
+class Rows:
+    """Answers, and the columns that go before them: the file and line of each row, and cells of the input.
+
+    Such a column is an array of Arrow, or one of numpy with values of JSON.
+    """
+
+    answers: Answers
+    leading: dict[str, Any]
+
+    def columns(self) -> dict[str, Any]:
+        return self.before(self.answers.columns())
+
+    def before(self, others: dict[str, Any]) -> dict[str, Any]:
+        """The leading columns and then the others, which get another name if theirs is taken."""
+        found = dict(self.leading)
+        for name, column in others.items():
+            found[unused_name(name, found)] = column
+        return found
+
+
+def save(path: Path, batches: Iterable[Rows]) -> None:
+    """The suffix chooses the format. Raises Refused if the outputs don't fit in it."""
+    {".csv": _csv, ".jsonl": _json_lines, ".parquet": _parquet, ".npz": _arrays}[path.suffix](path, batches)
+
+
+def as_texts(column: Any) -> list[str]:
+    """The cells of a column as texts. A missing value is empty."""
+    if isinstance(column, np.ndarray) and column.dtype != object:
+        return list(map(str, column.tolist() if column.dtype == np.float64 else column))
+    if not isinstance(column, np.ndarray) and pa.types.is_floating(column.type):
+        return [text or "" for text in column.cast(pa.string()).to_pylist()]  # float32 stays short
+    return list(map(_as_text, _values(column)))
+
+
+def _csv(path: Path, batches: Iterable[Rows]) -> None:
+    with path.open("w", newline="", encoding="utf-8") as file:
+        writer = csv.writer(file)
+        for number, columns in enumerate(_tables(batches)):
+            if not number:
+                writer.writerow(map(_escaped, columns))
+            writer.writerows(zip(*map(_csv_cells, columns.values()), strict=True))
+
+
+def _json_lines(path: Path, batches: Iterable[Rows]) -> None:
+    encode = json.JSONEncoder(ensure_ascii=False, default=str).encode
+    with path.open("w", encoding="utf-8", newline="") as file:
+        for rows in batches:
+            records = rows.answers.records()
+            names = list(rows.before(records[0])) if records else []
+            leading = [list(map(_finite, _values(column))) for column in rows.leading.values()]
+            for record, *cells in zip(records, *leading, strict=True):
+                file.write(encode(dict(zip(names, [*cells, *record.values()], strict=True))) + "\n")
+
+
+def _parquet(path: Path, batches: Iterable[Rows]) -> None:
+    import pyarrow.parquet  # late: it is slow to import, and only this format needs it
+
+    tables = _tables(batches)
+    first = pa.table({name: _arrow(name, column, None) for name, column in next(tables).items()})
+    with pyarrow.parquet.ParquetWriter(path, first.schema) as writer:
+        writer.write_table(first)
+        for columns in tables:
+            arrays = [_arrow(one.name, columns[one.name], one.type) for one in first.schema]
+            writer.write_table(pa.table(arrays, schema=first.schema))
+
+
+def _arrays(path: Path, batches: Iterable[Rows]) -> None:
+    arrays: dict[str, Any] = joined([rows.answers.outputs for rows in batches])
+    with path.open("wb") as file:
+        np.savez(file, **arrays)
+
+
+def _tables(batches: Iterable[Rows]) -> Iterator[dict[str, Any]]:
+    """The columns of each batch, which must be the same."""
+    names = None
+    for rows in batches:
+        columns = rows.columns()
+        names = names or list(columns)
+        if list(columns) != names:
+            raise Refused("the rows have outputs of different sizes: use --output FILE.jsonl or FILE.npz")
+        yield columns
+
+
+def _values(column: Any) -> list[Any]:
+    return list(column.tolist() if isinstance(column, np.ndarray) else column.to_pylist())
+
+
+def _finite(value: Any) -> Any:
+    return None if isinstance(value, float) and not math.isfinite(value) else value
+
+
+def _as_text(value: Any) -> str:
+    if value is None:
+        return ""
+    return json.dumps(value, ensure_ascii=False, default=str) if isinstance(value, list | dict) else str(value)
+
+
+def _csv_cells(column: Any) -> Iterable[str]:
+    is_number = isinstance(column, np.ndarray) and column.dtype.kind in "fiub"
+    return as_texts(column) if is_number else map(_escaped, as_texts(column))
+
+
+def _escaped(text: str) -> str:
+    """The text, escaped so that a spreadsheet doesn't take it for a formula."""
+    is_formula = _FORMULA.match(text) and not _SIGNED_NUMBER.fullmatch(text)
+    return f"'{text}" if is_formula else text
+
+
+def _arrow(name: str, column: Any, kind: Any) -> Any:
+    """A column for Parquet. `kind` is its type in the earlier batches, if there were any."""
+    try:
+        if not isinstance(column, np.ndarray):
+            return column if kind is None else column.cast(kind)
+        return _of_json(column.tolist(), kind) if column.dtype == object else pa.array(column, kind)
+    except (pa.ArrowException, OverflowError) as error:
+        raise Refused(
+            f"column {name[:80]!r} has no single type, which Parquet needs: use --output FILE.jsonl"
+        ) from error
+
+
+def _of_json(values: Sequence[Any], kind: Any) -> Any:
+    """Numbers and booleans keep their type, and mixed values become texts."""
+    own = _JSON_TYPES.get(frozenset(type(value) for value in values if value is not None), pa.string())
+    kind = own if kind is None else kind
+    if kind == pa.string():
+        return pa.array([None if value is None else _as_text(value) for value in values], kind)
+    found = pa.array(values)
+    if pa.types.is_string(found.type):  # a cast would turn "007" into 7
+        raise pa.ArrowTypeError("texts follow numbers")
+    return found.cast(kind)

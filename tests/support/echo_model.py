@@ -1,0 +1,30 @@
+"""ONNX files that answer with their own inputs, written without the package onnx: they show how data were read."""
+
+_TYPES = {"float32": 1, "uint8": 2, "int32": 6, "int64": 7, "string": 8, "bool": 9, "float64": 11}
+
+
+def echo_model(path, **inputs):
+    """Each input is a type and the sizes after the batch. The output of input X is X_out."""
+    graph = _field(2, "echo")
+    for name, (dtype, *sizes) in inputs.items():
+        graph += _field(1, _field(1, name) + _field(2, f"{name}_out") + _field(4, "Identity"))
+        graph += _field(11, _value(name, dtype, sizes)) + _field(12, _value(f"{name}_out", dtype, sizes))
+    path.write_bytes(_field(1, 10) + _field(8, _field(2, 21)) + _field(7, graph))  # IR version, opset, graph
+    return path
+
+
+def _value(name, dtype, sizes):
+    shape = b"".join(_field(1, _field(1, size) if size else b"") for size in (None, *sizes))
+    return _field(1, name) + _field(2, _field(1, _field(1, _TYPES[dtype]) + _field(2, shape)))
+
+
+def _field(number, value):
+    """A field of a protobuf message."""
+    if isinstance(value, int):
+        return _varint(number << 3) + _varint(value)
+    data = value.encode() if isinstance(value, str) else value
+    return _varint(number << 3 | 2) + _varint(len(data)) + data
+
+
+def _varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + _varint(number >> 7)
