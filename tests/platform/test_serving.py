@@ -66,7 +66,7 @@ def test_model_is_served_from_zero_until_its_recall(user, deployment, namespace)
     with next((ROOT / "examples/digits/train").glob("*.csv")).open() as file:
         row = next(csv.DictReader(file))
     answer = predict(row)
-    assert (answer["model"], answer["predictions"][0]["label"]) == ("acme/reader@1", int(row["label"]))
+    assert (answer["model"], answer["predictions"][0]["label"]) == ("acme/reader@1", int(row["digit"]))
 
     user.polyshare("revoke", "acme/reader@1", "--reason", "backdoor", typed="")
     wait(lambda: "is revoked: backdoor" in predict(row).get("detail", ""), 120)

@@ -24,7 +24,7 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
     """
     name = _name(ref)
     files = {"trust.json": json.dumps(trust_root_document(required(profile.trust_root())), indent=2)}
-    values = {"POLYSHARE_URL": profile.url, "XDG_STATE_HOME": _STATE}
+    values = {"POLYSHARE_URL": profile.url, "XDG_STATE_HOME": _STATE, "TMPDIR": _STATE}
     if profile.authority:
         files["authority.pem"] = profile.authority
         values["SSL_CERT_FILE"] = f"{_TRUST}/authority.pem"
