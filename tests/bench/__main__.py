@@ -33,6 +33,7 @@ BENCHES = (
     "check",
     "translation",
     "pretrained",
+    "predict",
     "tables",
     "jobs",
     "serve",

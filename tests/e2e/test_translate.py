@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -60,11 +61,21 @@ def test_table_with_text_dates_and_gaps_is_learned_and_used_as_it_is(stack: Mach
     labels = next(one["values"] for one in ran["ran"]["outputs"] if one["name"] == "label")
     assert labels == [row[-1] for row in rows]
 
+    elsewhere = "import sys, polyshare.cli; sys.platform = 'other'; sys.exit(polyshare.cli.main(sys.argv[2:]))"
+    device = Machine(stack.home, stack.layout.data, prefix=(sys.executable, "-c", elsewhere))
+    done = device.polyshare("run", model["id"], "--input", str(table), "--keep", "name")
+    assert "there is no sandbox (it needs Linux)" in done.stderr
+    assert [line.split()[:4] for line in done.stdout.splitlines()[:2]] == [
+        ["LINE", "NAME", "LABEL", "PROBABILITIES_A"],
+        ["2", "bird", "0", "a"],
+    ]
+
 
 def test_imported_model_is_compared_on_the_users_example(stack: Machine, dataset: str, tmp_path: Path) -> None:
     folder = tmp_path / "fetched"
     stack.polyshare("fetch", add(stack, dataset, "--no-translate")["id"], "-o", str(folder))
     model = stack.json("model", "import", str(next(folder.rglob("*.skops"))))
+    assert "has no translation to ONNX yet" in stack.polyshare("run", model["id"], expect=1).stderr
     alone = stack.json("translate", model["id"], "--wait")
     (tmp_path / "rows.csv").write_text("a,b\n" + "".join(f"{i},{i % 5}\n" for i in range(40)))
     known = stack.json("translate", model["id"], "--example", str(tmp_path / "rows.csv"), "--wait")

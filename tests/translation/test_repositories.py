@@ -1,6 +1,7 @@
 """Small networks in the layout of the Hugging Face Hub: lengths, padding, texts, reduced types and large files."""
 
 import csv
+import json
 import shutil
 
 import numpy as np
@@ -36,6 +37,17 @@ def conforms(model, folder):
     return found.outcome == "MATCH" and found.as_certified
 
 
+_PREDICT = """
+import json, pathlib, sys
+sys.path.insert(0, sys.argv[1])
+from polyshare.inference import Predictor
+model = Predictor(pathlib.Path(sys.argv[2]), json.loads(sys.argv[3]))
+print(model.takes, [one.name for one in model.outputs], len(model.trial()))
+for data in ("good", ["good", "bad"], {"text": ["good", "bad"]}, [{"id": 1, "text": "good"}, {"id": 2, "text": "bad"}]):
+    print([row["label"] for row in model.predict(data).records()])
+"""
+
+
 def test_texts_in_and_labels_out(tmp_path):
     model, document = translate("sentiment", tmp_path, beside=False)
     assert (document.verdict, document.inputs.test_data) == ("agrees", "20 of 20 texts")
@@ -50,6 +62,21 @@ def test_texts_in_and_labels_out(tmp_path):
 
     np.savez(tmp_path / "x.npz", input_ids=[[7, 7]], attention_mask=[[1, 1]])
     assert run(model, [InputFile("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]
+
+    (table := tmp_path / "table.csv").write_text("id,review\n007,good film\n008,bad\n")
+    ran = run(model, [InputFile("", table)], CPU, cache=CACHE, keep=["id"])
+    assert [list(row.values())[:3] for row in ran.rows] == [
+        ["good film", "007", "POSITIVE"],
+        ["bad", "008", "NEGATIVE"],
+    ]
+    rules = json.dumps(document.rules())
+    assert workshop.run(
+        "uv:gate", "-c", _PREDICT, str(workshop.prepare("uv:gate").programs), str(model), rules
+    ).splitlines() == [
+        "texts ['label', 'score', 'logits'] 1",
+        "['POSITIVE']",
+        *["['POSITIVE', 'NEGATIVE']"] * 3,
+    ]
 
 
 @pytest.mark.parametrize(

@@ -88,8 +88,11 @@ class _Column:
                 x[:, at] = values == code
             return
         gaps = np.flatnonzero(np.isnan(values))
+        codes: Any = slice(None)
+        if kind == "dates":  # they repeat, and their features take time
+            values, codes = np.unique(values, return_inverse=True)
         for one, at in zip(self.features, self.positions, strict=True):
-            x[:, at] = feature_of(values, one)
+            x[:, at] = feature_of(values, one)[codes]
             x[gaps, at] = one.get("missing", 0.0 if kind == "dates" else np.nan)
 
 

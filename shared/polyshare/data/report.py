@@ -16,6 +16,9 @@ _TOPICS = ("rows", "files", "target", "features", "left out", "unused", "notice"
 class Refused(ValueError):
     """A model can't answer this input. The message says where, why, and what to do."""
 
+    def __str__(self) -> str:
+        return _encodable(super().__str__())
+
 
 class Unreadable(Refused):
     """The data can't be used. The message says where, why, and what to do."""
@@ -28,7 +31,7 @@ class Report:
     lines: dict[tuple[str, str], None] = field(default_factory=dict)
 
     def add(self, topic: str, text: str) -> None:
-        self.lines[topic, " ".join(text.split())] = None
+        self.lines[topic, " ".join(_encodable(text).split())] = None
 
     def notice(self, text: str) -> None:
         self.add("notice", text)
@@ -84,3 +87,8 @@ def as_typed(value: object) -> str:
 def counted(count: int, noun: str) -> str:
     """`1 row`, `1,200 rows`"""
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def _encodable(text: str) -> str:
+    """The text with lone surrogates escaped. Names in JSON can have them, and UTF-8 can't."""
+    return text.encode(errors="backslashreplace").decode()

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import importlib.util
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -42,6 +43,14 @@ class Given:
             found = images or [one for one in found if one in tables or one.suffix == ".npy"]
         if not found:
             raise Refused(f"{self.name} has no files that the model takes")
+        if any(one.suffix in layout.IMAGES for one in found):
+            require(["PIL"])
         if unused := sorted(one.name for one in set(self.files) - set(found)):
             reader.report.add("unused", listed(unused))
         return found
+
+
+def require(modules: Iterable[str]) -> None:
+    """Raises Refused unless these readers of texts, images and sounds are installed."""
+    if missing := sorted({name for name in modules if importlib.util.find_spec(name) is None}):
+        raise Refused(f"the model's input needs {', '.join(missing)}: pip install 'polyshare[pretrained]'")

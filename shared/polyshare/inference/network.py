@@ -205,7 +205,10 @@ def _common_length(arrays: Mapping[str, np.ndarray]) -> int:
 
 def _as_array(output: Any) -> np.ndarray:
     """A tensor, with texts in numpy's own type. A sequence, such as that of ZipMap, becomes an array of objects."""
-    if isinstance(output, np.ndarray):
-        return output.astype(str) if output.dtype == object else output
-    items = output if isinstance(output, list) else [output]
-    return np.fromiter(items, object, len(items))
+    if not isinstance(output, np.ndarray):
+        items = output if isinstance(output, list) else [output]
+        return np.fromiter(items, object, len(items))
+    if output.dtype != object:
+        return output
+    longest = max(map(len, output.ravel().tolist()), default=0)  # numpy takes far longer to find it
+    return output.astype(f"U{longest or 1}")

@@ -82,7 +82,7 @@ def array(values: Any, wanted: Tensor) -> np.ndarray:
         if wanted.dtype == "string":
             return _texts(np.array(values, dtype=object), wanted.name)
         found = np.asarray(values)
-        return _numbers(found, wanted) if found.dtype == object else found
+        return _numbers(np.array(values, dtype=object), wanted) if found.dtype.kind in "OU" else found
     except Refused:
         raise
     except (ValueError, TypeError, OverflowError, RuntimeError) as error:

@@ -5,6 +5,7 @@ import json
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import numpy as np
 import pandas as pd
@@ -149,15 +150,16 @@ _ALMOST = st.builds(
 )
 
 
-@settings(max_examples=100)
+@settings(max_examples=60)
 @given(_JSON | _ALMOST | st.lists(_ALMOST, max_size=3))
 def test_any_json_is_answered_or_refused(late, others, data):
     for model in (late, *others.values()):
-        try:
-            found = model.predict(data).records()
-        except Refused as error:
-            found = str(error)
-        assert json.dumps(found, allow_nan=False, ensure_ascii=False).encode()
+        for call in (partial(model.predict, data), partial(model.predict_file, "a.json", json.dumps(data).encode())):
+            try:
+                found = call().records()
+            except Refused as error:
+                found = str(error)
+            assert json.dumps(found, allow_nan=False, ensure_ascii=False).encode()
 
 
 def test_missing_texts_of_pandas_and_large_numbers_keep_their_meaning(others):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.util
 import itertools
 import threading
 import time
@@ -15,7 +14,7 @@ from polyshare.data import layout
 from polyshare.data.files.sources import Source
 from polyshare.data.report import Refused, Report
 from polyshare.inference.answers import Batch
-from polyshare.inference.files import Given
+from polyshare.inference.files import Given, require
 from polyshare.inference.pretrained import decoding, media, synthetic
 from polyshare.inference.pretrained.batches import alike, stacked
 from polyshare.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
@@ -90,9 +89,7 @@ class Pretrained:
         return self.preprocessor.about["task"] not in ("classification", "multi-label")
 
     def _check_packages(self) -> None:
-        needed = {package for kind in self.takes for package in _PACKAGES[kind]}
-        if missing := sorted(package for package in needed if importlib.util.find_spec(package) is None):
-            raise Refused(f"the model's preprocessor needs {', '.join(missing)}: pip install 'polyshare[pretrained]'")
+        require(package for kind in self.takes for package in _PACKAGES[kind])
 
     def _batch(self, samples: Sequence[media.Sample], *, by_token: bool) -> Batch:
         with self._lock:
