@@ -80,10 +80,11 @@ def run() -> list[Row]:
 def _servers(client, folder):
     """Train two versions. Returns each server's command, with PORT for its port, and the path and body of a request."""
     client.add_dataset(ROOT / "examples/digits", name="digits")
-    for seed in (1, 2):
-        options = {"parameters": {"estimator": "random_forest", "seed": seed}, "translate": False}
+    for trees in (100, 101):
+        options = {"parameters": {"estimator": "random_forest", "n_estimators": trees}, "translate": False}
         model = client.add_model(dataset="local/digits", image="uv:sklearn", name="forest", **options)
-        list(client.follow(model.id))
+        *_, trained = client.follow(model.id)
+        assert trained.state == "trained", trained.reason
         list(client.follow(client.translate(model.id).id))
     client.set_alias("local/forest@1", "production")
     client.fetch(client.translation(REF), folder / "onnx")
