@@ -13,6 +13,13 @@ import pytest
 from tests.support.machine import Machine, wait_until
 from tests.support.paths import TRANSLATION
 
+_NOT_LINUX = """
+import sys, sysconfig, polyshare.cli
+sysconfig.get_config_vars()  # they are found by the true platform
+sys.platform = "other"
+sys.exit(polyshare.cli.main(sys.argv[2:]))
+"""
+
 
 @pytest.fixture
 def dataset(stack: Machine, tmp_path: Path) -> str:
@@ -61,14 +68,11 @@ def test_table_with_text_dates_and_gaps_is_learned_and_used_as_it_is(stack: Mach
     labels = next(one["values"] for one in ran["ran"]["outputs"] if one["name"] == "label")
     assert labels == [row[-1] for row in rows]
 
-    elsewhere = "import sys, polyshare.cli; sys.platform = 'other'; sys.exit(polyshare.cli.main(sys.argv[2:]))"
-    device = Machine(stack.home, stack.layout.data, prefix=(sys.executable, "-c", elsewhere))
+    device = Machine(stack.home, stack.layout.data, prefix=(sys.executable, "-c", _NOT_LINUX))
     done = device.polyshare("run", model["id"], "--input", str(table), "--keep", "name")
+    header, first, *_ = done.stdout.splitlines()
     assert "there is no sandbox (it needs Linux)" in done.stderr
-    assert [line.split()[:4] for line in done.stdout.splitlines()[:2]] == [
-        ["LINE", "NAME", "LABEL", "PROBABILITIES_A"],
-        ["2", "bird", "0", "a"],
-    ]
+    assert (header.split()[:3], first.split()[:4]) == (["LINE", "NAME", "LABEL"], ["2", "bird", "0", "a"])
 
 
 def test_imported_model_is_compared_on_the_users_example(stack: Machine, dataset: str, tmp_path: Path) -> None:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import datetime
+import decimal
 import io
 import math
 import sys
+import uuid
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -22,6 +25,7 @@ TABLE = "the table"  # its name in messages
 _MAX_DEPTH = 32  # of nested values
 _MAX_BITS = 1023  # of a whole number, so that a float can hold it
 _SCALARS = (str, bytes, int, float, np.generic, type(None))
+_OTHER_CELLS = (int, decimal.Decimal, datetime.date, datetime.time, datetime.timedelta, uuid.UUID)
 
 
 def is_pandas(data: object, kind: str = "DataFrame") -> bool:
@@ -167,7 +171,11 @@ def _plain(value: Any, path: tuple[Any, ...]) -> Any:
         return _fields(value, path)
     if is_sequence(value):
         return [_plain(item, (*path, at)) for at, item in enumerate(_items(value))]
-    return None if type(value).__name__ in ("NAType", "NaTType") else value
+    if value is None or type(value).__name__ in ("NAType", "NaTType"):
+        return None
+    if not isinstance(value, _OTHER_CELLS):
+        raise Refused(f"{_place(path)} is a {type(value).__name__}, not a number, a text or a date")
+    return value
 
 
 def _fields(fields: Mapping[Any, Any], path: tuple[Any, ...]) -> dict[str, Any]:

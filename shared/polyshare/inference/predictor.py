@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -215,12 +216,15 @@ class Predictor:
     def _made_up(self, wanted: Tensor) -> np.ndarray:
         """A row of values that the certificate states, or else of zeros or empty texts."""
         free = _TRIAL_PIXELS if self.takes == "images" else _TRIAL_SIZE
-        shape = [size or (free if axis else 1) for axis, size in enumerate(wanted.shape)]
+        defaults = itertools.chain([1], itertools.repeat(free))
+        shape = [size or default for size, default in zip(wanted.shape, defaults, strict=False)]
         blank = "" if wanted.dtype == "string" else 0
         stated = (self._rules.get("valid_values") or {}).get(wanted.name) or [blank]
-        values = [value if isinstance(value, str) == isinstance(blank, str) and value else blank for value in stated]
-        array = np.resize(np.array(values), shape)
-        return fitted(array if "int" not in wanted.dtype else np.ceil(array), wanted)
+        kind = str if wanted.dtype == "string" else int | float
+        array = np.resize(np.array([value if isinstance(value, kind) else blank for value in stated]), shape)
+        if "int" in wanted.dtype and array.dtype.kind == "f":
+            array = np.ceil(array)
+        return fitted(array, wanted)
 
 
 def _columns(reader: Reader, inputs: Sequence[Tensor]) -> dict[str, str]:

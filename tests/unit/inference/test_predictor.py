@@ -126,10 +126,11 @@ def test_trial_uses_values_that_the_model_takes(tmp_path):
         ([ROW, 3], "row 2 is not a JSON object"),
         (ROW | {"shipped": "2024-02-30"}, "row 1, column 'shipped' is not a date"),
         ({"town": "Ashby"}, "has no column 'shipped'"),
+        (ROW | {"town": {1}}, "row 1, column 'town' is a set, not a number"),
         ([], "no rows"),
         (FRAME[:0], "no rows"),
     ],
-    ids=range(9),
+    ids=range(10),
 )
 def test_refusal_names_the_row_and_the_column(late, data, message):
     with pytest.raises(Refused, match=message):

@@ -142,7 +142,7 @@ def run(
     no_sandbox = unsandboxed.reason(target, cache)
     with _onnx(out, model, allow_revoked, no_sandbox) as path:
         if no_sandbox:
-            out.note(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits")
+            echo(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits", err=True)
             ran = unsandboxed.run(path, files, target, output=output, parameters=stated, keep=columns)
         else:
             with out.steps() as report:
