@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import gzip
 import json
 
 import httpx
@@ -15,8 +16,8 @@ from openapi_spec_validator import validate
 from polyshare.client import Client
 from polyshare.errors import Unavailable
 from polyshare.telemetry.opentelemetry import Telemetry
-from polyshare.web.serving.answers import LARGEST_BODY
 from polyshare.web.serving.app import Application
+from polyshare.web.serving.call import LARGEST_BODY
 from tests.support.parcels import from_german_excel, text
 from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, late_registry
 
@@ -37,11 +38,13 @@ def model(tmp_path_factory):
         return Client(late.profile).load(REF)
 
 
+def revoked():
+    raise Unavailable("it is revoked")
+
+
 def call(model, path, *, token="", method=None, **request):
-    def current():
-        if model is None:
-            raise Unavailable("it is revoked")
-        return model
+    """`model` can also be a function that returns it."""
+    current = model if callable(model) else lambda: model
 
     async def send():
         transport = httpx.ASGITransport(Application(current, token, TELEMETRY))
@@ -93,6 +96,8 @@ def test_each_form_of_rows_gets_the_same_answer_with_its_version(model, request_
         ({"json": __file__}, 400, "column"),  # a text, and no path
         ({"data": {"town": "Ashby"}, "method": "POST"}, 400, "send application/json"),
         ({"json": ROWS, "headers": {"content-encoding": "gzip"}}, 400, "uncompressed"),
+        ({"content": gzip.compress(text(PARCELS).encode()), "headers": CSV}, 400, "uncompressed"),
+        ({"json": ROWS, "headers": {"ce-id": "1"}}, 400, "ce-source"),
         ({"content": bytes(LARGEST_BODY + 1)}, 413, "larger than"),
         ({}, 405, "allowed: POST"),
     ],
@@ -139,7 +144,8 @@ def test_event_gets_an_event(model, encode):
 )
 def test_structured_event_can_have_csv(model, data):
     event = {"specversion": "1.0", "id": "1", "source": "s", "type": "t", "datacontenttype": "text/csv", **data}
-    answer = call(model, "/", content=json.dumps(event), headers={"content-type": "application/cloudevents+json"})
+    headers = {"content-type": "application/cloudevents+json", "ce-id": "1"}  # some senders repeat attributes
+    answer = call(model, "/", content=json.dumps(event | {"subject": "€"}), headers=headers)
     assert labels(answer.json()["data"]) == LABELS
 
 
@@ -166,9 +172,15 @@ def test_token_guards_all_but_the_probes(model):
 
 
 def test_without_a_model_it_lives_but_is_not_ready():
-    assert [call(None, path).status_code for path in ("/healthz", "/readyz", "/v2/health/ready")] == [200, 503, 503]
-    answer = call(None, "/predict", json=ROWS)
+    assert [call(revoked, path).status_code for path in ("/healthz", "/readyz", "/v2/health/ready")] == [200, 503, 503]
+    answer = call(revoked, "/predict", json=ROWS)
     assert (answer.status_code, answer.json()["detail"]) == (503, "it is revoked")
+
+
+def test_request_that_began_before_a_recall_gets_no_answer(model):
+    models = [model]
+
+    assert call(lambda: models.pop() if models else revoked(), "/predict", json=ROWS).status_code == 503
 
 
 def test_openapi_document_is_valid_and_has_the_columns(model):

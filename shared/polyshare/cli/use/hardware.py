@@ -210,7 +210,7 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Cal
 
 def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument:
     """The document of an asset, or of a model's newest translation. Raises Invalid if there is nothing to run."""
-    document = client.document(ref)
+    document = client.checked_document(ref, proven=False)
     if document.kind in ("model", "imported_model"):
         is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts
         if no_sandbox or is_repository or len(_onnx_files(document)) != 1:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 import threading
 from collections.abc import Callable
@@ -98,8 +97,7 @@ def _follow(
     from polyshare.client.serving.shelf import Shelf
 
     registry = follow.registry(max_age, onnx=True)
-    subject = registry.describe(ref)
-    shelf = Shelf(folder or state_folder() / "serve" / hashlib.sha256(subject.encode()).hexdigest()[:16], subject)
+    shelf = Shelf.below(folder or state_folder() / "serve", registry.describe(ref))
     follower = Follower(registry, ref, shelf, partial(_tried, hardware=hardware), fall_back=follow.fall_back)
     follower.start(follow.interval)
     threading.Thread(target=follower.run, args=(follow.interval,), name="follower", daemon=True).start()

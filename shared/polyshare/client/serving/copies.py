@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from polyshare.client.proofs import documents
 from polyshare.client.proofs.ledger import proof_source, trusted
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind
-from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, Undecided
+from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
@@ -84,7 +85,12 @@ class Registry:
     def check(self, ref: str) -> AssetDocument:
         """The proven document of a reference. Raises Revoked, or as `documents.check` does."""
         document, report = documents.check(self.connection, ref, proven=True, max_age=self.policy.max_age)
-        self.policy.refuse_revoked(_identify(document)[0], report)
+        name = _identify(document)[0]
+        self.policy.refuse_revoked(name, report)
+        for check in report.checks:
+            lacks_signer = check.name == "signature" and check.needed and check.outcome != Outcome.PROVEN
+            if lacks_signer:  # a translation has no signature of its own
+                raise Undecided(f"{name} is not verified: {check.detail}")
         return document
 
     def proven_again(self, copy: Copy) -> Copy:
@@ -96,6 +102,8 @@ class Registry:
         report = verify_document(files, self.trust_root(), source=source, allow_revoked=self.policy.allow_revoked)
         report = with_freshness(report, self.policy.max_age)
         self.policy.refuse_revoked(copy.version, report)
+        if any(check.name == "newer proof" for check in report.checks):
+            self._refuse_if_stated_revoked(copy)
         if report.verdict != "verified" or report.time is None:
             return copy
         return replace(copy, proven_at=max(copy.proven_at, report.time))
@@ -121,6 +129,14 @@ class Registry:
         if found is None or not queries.status(self.connection, found.id).finished:
             raise Conflict(f"{name} has no ONNX translation yet: run polyshare translate {name} --wait")
         return found
+
+    def _refuse_if_stated_revoked(self, copy: Copy) -> None:
+        """While the ledger is down, the registry's word is enough for a recall."""
+        stated = None
+        with suppress(PolyshareError):
+            stated = queries.document(self.connection, copy.document.id).revoked
+        if stated is not None:
+            raise Revoked(f"{copy.version} is revoked: {stated.reason}")
 
 
 def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:

@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Generic, NoReturn, TypeVar
 
 from polyshare.api import AssetDocument
@@ -105,7 +106,7 @@ class Follower(Generic[_T]):
         self._attempt(_FOLLOW, lambda: self._follow(patience))
         if self._active is not before:
             self._attempt(_ANNOUNCE, self._announce)
-            self._attempt("delete old copies", lambda: self._shelf.tidy(self._kept))
+            self._attempt("delete old copies", lambda: self._shelf.tidy(one.id for one in self._kept))
 
     def _is_downloading(self) -> bool:
         return self._download is not None and _FOLLOW not in self._failures
@@ -147,7 +148,11 @@ class Follower(Generic[_T]):
     def _obey(self, recall: Revoked) -> None:
         _log.warning("recalled: %s", recall)
         self._recall, self._active = recall, None
-        self._keep(self._kept[1:] if self._fall_back else [])
+        try:
+            self._keep(self._kept[1:] if self._fall_back else [])
+        except OSError:
+            self._shelf.forget()  # this works on a full disk, and the list must not name a revoked copy
+            raise
 
     def _follow(self, patience: float | None) -> None:
         if self._download is not None:
@@ -170,7 +175,7 @@ class Follower(Generic[_T]):
 
         def work() -> None:
             try:
-                copy = self._registry.download(document, self._shelf.folder_of)
+                copy = self._registry.download(document, partial(self._shelf.make_room, copies=self._kept))
                 self._shelf.make_durable(copy)
                 download.set_result(_Prepared(copy, self._prepare(copy)))
             except Exception as error:
@@ -203,6 +208,7 @@ class Follower(Generic[_T]):
         except Unavailable:
             value = None
         if not self._announced or self._announced[0] is not value:
+            self._announced = []  # a call that fails may have had an effect
             self._changed(value)
             self._announced = [value]
 

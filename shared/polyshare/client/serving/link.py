@@ -32,7 +32,7 @@ class Link:
 
     def point_to(self, copy: Copy | None) -> None:
         """Switch the link in one step, or remove it, and run the command. Raises Unavailable if that fails."""
-        if copy is None and not self.copies.exists():  # there has never been a version
+        if copy is None and not any(self.copies.glob("*/")):  # there has never been a version
             return
         if copy is None:
             self.path.unlink(missing_ok=True)

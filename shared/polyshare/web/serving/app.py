@@ -1,4 +1,4 @@
-"""The ASGI application: its routes, its token and its errors. A request keeps the model that it began with."""
+"""The ASGI application: its routes, its token and its errors."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import hmac
 import logging
 import re
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from functools import partial
 
 from starlette.requests import ClientDisconnect, Request
@@ -19,12 +19,13 @@ from polyshare.inference import Refused
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.problems import problem
-from polyshare.web.request import route_path
+from polyshare.web.request import read_body, route_path
 from polyshare.web.request_log import RequestLog, observed
 from polyshare.web.serving import open_inference, openapi, predictions
-from polyshare.web.serving.answers import as_json
+from polyshare.web.serving.call import LARGEST_BODY, Call, as_json
+from polyshare.web.threads import in_thread
 
-Handler = Callable[[Request, Model], Awaitable[Response]]
+Handler = Callable[[Call], Response]
 
 _MODEL = "/v2/models/{name}"
 _MODEL_PATH = re.compile(r"/v2/models/(?P<name>[^/]+)(/versions/(?P<version>[^/]+))?(?P<action>/ready|/infer)?")
@@ -38,6 +39,7 @@ _ROUTES: dict[str, dict[str, Handler]] = {
     f"{_MODEL}/infer": {"POST": open_inference.infer},
 }
 _LIVENESS, _READINESS = ("/healthz", "/v2/health/live"), ("/readyz", "/v2/health/ready")
+_LARGEST_QUICK_BODY = 4096  # bytes
 _log = logging.getLogger("polyshare")
 
 
@@ -95,11 +97,15 @@ class Application:
         if method not in _ROUTES[path]:
             allowed = ", ".join(_ROUTES[path])
             return problem(NotAllowed(f"{method} is not allowed here; allowed: {allowed}"), {"allow": allowed})
-        model = self._current()
+        body = await _body(request)
+        while True:
+            model = self._current()
+            if named:
+                open_inference.check_name(model, named["name"], named["version"])
+            response = await _run(_ROUTES[path][method], request, model, body)
+            if self._current() is model:  # otherwise it may have been revoked meanwhile
+                break
         logs.add(model=model.version)
-        if named:
-            open_inference.check_name(model, named["name"], named["version"])
-        response = await _ROUTES[path][method](request, model)
         response.raw_headers.append((b"polyshare-model", model.version.encode()))
         response.raw_headers.append((b"polyshare-contract", model.contract.encode()))
         return response
@@ -110,3 +116,21 @@ class Application:
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
         if scheme.lower() != "bearer" or not hmac.compare_digest(token.strip().encode(), self._token.encode()):
             raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
+
+
+async def _body(request: Request) -> bytes:
+    encoding = request.headers.get("content-encoding", "identity")
+    if encoding != "identity":
+        raise Invalid(f"the body is compressed with {encoding[:20]!r}: send it uncompressed")
+    return await read_body(request, LARGEST_BODY)
+
+
+async def _run(handler: Handler, request: Request, model: Model, body: bytes) -> Response:
+    """A few rows take less time than the change to a thread."""
+    query = dict(request.query_params) if request.scope["query_string"] else {}
+    call = Call(model, request.headers, query, body)
+    is_quick = not body or (model.predictor.takes == "rows" and len(body) <= _LARGEST_QUICK_BODY)
+    if is_quick:
+        return handler(call)
+    response: Response = await in_thread(partial(handler, call), "prediction")
+    return response

@@ -9,7 +9,6 @@ from typing import Any
 
 import msgspec
 import numpy as np
-from starlette.requests import Request
 from starlette.responses import Response
 
 from polyshare.client.serving.model import Model
@@ -19,7 +18,7 @@ from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.inference import Tensor
 from polyshare.web.problems import retry_headers
 from polyshare.web.serving import tensors
-from polyshare.web.serving.answers import answer_body, as_json, read_json
+from polyshare.web.serving.call import Call, as_json, limited, read_json
 
 _JSON_LENGTH = "inference-header-content-length"
 _SAMPLES = {"texts": "text", "images": "image", "sounds": "sound"}  # the one input of a pretrained model
@@ -48,36 +47,34 @@ def check_name(model: Model, name: str, version: str | None) -> None:
         raise NotFound(f"this server has only the model {own_name}, in version {own_version}")
 
 
-async def describe_server(request: Request, model: Model) -> Response:
+def describe_server(call: Call) -> Response:
     return as_json({"name": "polyshare", "version": package_version("polyshare"), "extensions": []})
 
 
-async def describe_model(request: Request, model: Model) -> Response:
-    name, version = _name_and_version(model)
-    signature = {"inputs": _described(_inputs(model)), "outputs": _described(model.predictor.outputs)}
+def describe_model(call: Call) -> Response:
+    name, version = _name_and_version(call.model)
+    signature = {"inputs": _described(_inputs(call.model)), "outputs": _described(call.model.predictor.outputs)}
     return as_json({"name": name, "versions": [version], "platform": "onnxruntime_onnx", **signature})
 
 
-async def model_is_ready(request: Request, model: Model) -> Response:
-    return as_json({"name": _name_and_version(model)[0], "ready": True})
+def model_is_ready(call: Call) -> Response:
+    return as_json({"name": _name_and_version(call.model)[0], "ready": True})
 
 
-async def infer(request: Request, model: Model) -> Response:
-    def answer(body: bytes) -> Response:
-        asked, arrays = _read(body, request.headers.get(_JSON_LENGTH, str(len(body))))
-        answers = model.predictor.predict(_data(model, arrays))
-        wanted = [one.name for one in asked.outputs or ()] or list(answers.outputs)
-        if unknown := [repr(name[:100]) for name in wanted if name not in answers.outputs]:
-            raise Invalid(f"the model has no output {few(unknown)}; it has {', '.join(answers.outputs)}")
-        name, version = _name_and_version(model)
-        parameters = {"contract": model.contract, "translation": model.translation}
-        if answers.notices:
-            parameters["notices"] = "\n".join(answers.notices)
-        outputs = [tensors.write(one, answers.outputs[one]) for one in dict.fromkeys(wanted)]
-        identity = {"model_name": name, "model_version": version, "id": asked.id or ""}
-        return as_json({**identity, "parameters": parameters, "outputs": outputs})
-
-    return await answer_body(request, model, answer)
+def infer(call: Call) -> Response:
+    model = call.model
+    asked, arrays = _read(call.body, call.headers.get(_JSON_LENGTH, str(len(call.body))))
+    answers = limited(model.predictor.predict(_data(model, arrays)))
+    wanted = [one.name for one in asked.outputs or ()] or list(answers.outputs)
+    if unknown := [repr(name[:100]) for name in wanted if name not in answers.outputs]:
+        raise Invalid(f"the model has no output {few(unknown)}; it has {', '.join(answers.outputs)}")
+    name, version = _name_and_version(model)
+    parameters = {"contract": model.contract, "translation": model.translation}
+    if answers.notices:
+        parameters["notices"] = "\n".join(answers.notices)
+    outputs = [tensors.write(one, answers.outputs[one]) for one in dict.fromkeys(wanted)]
+    identity = {"model_name": name, "model_version": version, "id": asked.id or ""}
+    return as_json({**identity, "parameters": parameters, "outputs": outputs})
 
 
 def _read(body: bytes, json_length: str) -> tuple[_Request, dict[str, np.ndarray]]:

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from starlette.requests import Request
 from starlette.responses import Response
 
 from polyshare.client.serving.model import Model
-from polyshare.web.serving.answers import LARGEST_BODY, as_json
+from polyshare.web.serving.call import LARGEST_BODY, MOST_ROWS, Call, as_json
 from polyshare.web.serving.predictions import JSON, SUFFIXES
 
 _TEXT, _OBJECT = {"type": "string"}, {"type": "object"}
@@ -26,13 +25,13 @@ _ANSWER = {
 _ERRORS = {
     "400": {"description": "An input does not fit. The message names its row and column."},
     "401": {"description": "The server's token is missing or wrong."},
-    "413": {"description": f"The body has more than {LARGEST_BODY} bytes."},
+    "413": {"description": f"The body has more than {LARGEST_BODY:,} bytes, or {MOST_ROWS:,} rows."},
     "503": {"description": "There is no model: it is revoked, not downloaded yet, or its proof is too old."},
 }
 
 
-async def serve(request: Request, model: Model) -> Response:
-    bodies = {JSON: {"schema": _input(model)}} | {media_type: {"schema": _TEXT} for media_type in SUFFIXES}
+def serve(call: Call) -> Response:
+    bodies = {JSON: {"schema": _input(call.model)}} | {media_type: {"schema": _TEXT} for media_type in SUFFIXES}
     paths = {
         "/predict": {"post": _operation("Predict. A CloudEvent gets a CloudEvent as its answer.", _ANSWER, bodies)},
         "/": {"get": _operation("The current model and its columns.")},
@@ -47,7 +46,7 @@ async def serve(request: Request, model: Model) -> Response:
     return as_json(
         {
             "openapi": "3.1.0",
-            "info": {"title": "polyshare serve", "version": model.version},
+            "info": {"title": "polyshare serve", "version": call.model.version},
             "paths": paths,
             "components": {"securitySchemes": {"token": {"type": "http", "scheme": "bearer"}}},
             "security": [{}, {"token": []}],

@@ -70,7 +70,7 @@ def _of_json(data: list[Any], datatype: str) -> np.ndarray:
         values = np.array(data, DTYPES[datatype])
     if datatype == TEXT and not all(isinstance(one, str | None) for one in values.flat):
         raise ValueError("some are not texts")
-    if values.dtype.kind in "iub" and not np.array_equal(values, np.array(data)):
+    if values.dtype.kind in "iub" and not np.array_equal(values, np.array(data, object)):
         raise ValueError("some would be rounded")
     return values
 

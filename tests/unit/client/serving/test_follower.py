@@ -22,6 +22,7 @@ from tests.support.served_model import REF
 def follower_of(late, profile=None, *, prepare=lambda copy: copy.version, policy=None, ref=REF, folder=None, **options):
     registry = Registry(Connection(profile or late.profile), policy or Policy(), False, Silent())
     shelf = Shelf(folder or late.home / "copies", registry.describe(ref))
+    shelf._lock.release()  # as if each follower's process ended before the next one starts
     return Follower(registry, ref, shelf, prepare, **options)
 
 
@@ -200,6 +201,37 @@ def test_link_is_switched_and_removed_and_users_files_stay(late):
     calls = ["[acme/late@1] 1", "[acme/late@2] 2", "[acme/late@3] 3", "[]"]
     assert (late.home / "calls").read_text().splitlines() == calls
     assert not link.path.is_symlink()
-    assert (link.copies / late.versions[1].id / "notes.txt").read_text() == "mine"
+    assert [path.read_text() for path in link.copies.glob("*/notes.txt")] == ["mine"]
     with pytest.raises(Conflict, match="exists"):
         Link(late.home / "calls")
+
+
+def test_recall_removes_the_link_even_if_the_command_fails(late):
+    link = Link(late.home / "late", 'test -z "$POLYSHARE_VERSION"')
+    follower = follower_of(late, prepare=lambda copy: copy, folder=link.copies, changed=link.point_to)
+    follower.poll()
+    assert link.path.is_dir()
+    late.revoke(1)
+    follower.poll()
+    assert not link.path.is_symlink()
+
+
+def test_copy_with_a_further_file_is_set_aside_and_downloaded_again(late):
+    follower_of(late).poll()
+    (late.home / "copies" / late.versions[1].id / "notes.txt").write_text("mine")
+    assert polled(follower_of(late)) == "acme/late@1"
+    assert [path.read_text() for path in late.home.glob("copies/*/notes.txt")] == ["mine"]
+
+
+def test_servers_that_share_a_folder_get_their_own_shelves(tmp_path):
+    shelves = [Shelf.below(tmp_path, subject) for subject in ("production", "production", "staging")]
+    assert len({shelf.folder_of("a") for shelf in shelves}) == 3
+
+
+def test_recall_is_obeyed_while_the_ledger_sends_no_proof(late):
+    with lying_registry(late.profile) as liar:
+        follower = follower_of(late, liar.profile)
+        follower.poll()
+        liar.edits["prove"] = lambda proof: {}
+        late.revoke(1)
+        assert "acme/late@1 is revoked: backdoor" in polled(follower)

@@ -1,7 +1,11 @@
 """polyshare.load gives only a verified translation, from the registry or from a folder."""
 
+from dataclasses import replace
+
 import pandas as pd
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 import polyshare
 from polyshare.cli import main
@@ -33,6 +37,10 @@ def test_what_is_not_verified_is_refused(late):
         polyshare.load("acme/parcels")
     with pytest.raises(polyshare.Misconfigured, match="no ledger is pinned"):
         Client(Profile(late.profile.url, late.profile.token)).load(REF)
+    key = Ed25519PrivateKey.generate().public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
+    signers = {"signers": {"alice": key.decode()}}
+    with pytest.raises(polyshare.Undecided, match="sign"):
+        Client(replace(late.profile, ledger=late.profile.ledger | signers)).load(REF)
     with pytest.raises(polyshare.Invalid, match="CUDAExecutionProvider"):
         polyshare.load(REF, provider="cuda")
     late.revoke(1)
