@@ -34,7 +34,7 @@ class Policy:
     max_age: float | None = None  # of the proof's block, in seconds
     allow_revoked: bool = False  # accept revoked sources
 
-    def is_too_old(self, proven_at: float) -> bool:
+    def is_too_old(self, proven_at: int) -> bool:
         if self.max_age is None:
             return False
         return check_freshness(proven_at, self.max_age, time.time()).outcome != Outcome.PROVEN
