@@ -13,7 +13,7 @@ from typing import Any
 import click
 import msgspec
 
-from polyshare import AsyncClient, Client, cli, errors, verify
+from polyshare import AsyncClient, Client, Model, cli, errors, verify
 from polyshare.client import Profile
 from polyshare.settings import Settings
 from polyshare.stack.embedded.parts import _CHOICES
@@ -26,12 +26,15 @@ FOLDER = ROOT / "docs" / "reference"
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
     "POLYSHARE_TOKEN": "a token to use instead of the profile's",
-    "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of `run` and MLflow; default: 10 GiB",
+    "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of models; default: 10 GiB",
+    "POLYSHARE_SERVE_TOKEN": "the token that callers of [`polyshare serve`](../serving.md#over-http) must send",
+    "POLYSHARE_LINK, POLYSHARE_VERSION, POLYSHARE_CONTRACT": "set for the command of `fetch --watch --exec`",
     "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
     "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",
     "POLYSHARE_DEBUG": "if set, commands show the traceback of an unexpected error",
-    "XDG_STATE_HOME": "the client keeps unfinished uploads and ledger checkpoints below it; default: `~/.local/state`",
+    "XDG_STATE_HOME": "the client keeps unfinished uploads, ledger checkpoints and served models below it; "
+    "default: `~/.local/state`",
     "HTTP_PROXY, HTTPS_PROXY, NO_PROXY": "the client's proxy. Requests to this machine never use it",
     "npm_config_registry": "the npm mirror for [downloads](../operate.md#downloads); default: as in `~/.npmrc`",
 }
@@ -71,7 +74,7 @@ def _python() -> Iterator[str]:
         ("topic", "methods of `Client`"),
         ((title, ", ".join(_link(one.node.name) for one in methods)) for title, _, methods in topics()),
     )
-    yield "See also " + ", ".join(map(_link, ("AsyncClient", "polyshare.verify", "Errors", "Types"))) + "."
+    yield "See also " + ", ".join(map(_link, ("Model", "AsyncClient", "polyshare.verify", "Errors", "Types"))) + "."
     yield "## Client"
     constructor = Definition.of(Client.__init__)
     yield _code(f"polyshare.Client({constructor.signature})")
@@ -88,6 +91,9 @@ def _python() -> Iterator[str]:
         yield text
         for method in methods:
             yield from _function(method, method.node.name)
+    yield "## Model"
+    yield Definition.of(Model).text
+    yield from _function(Definition.of(Model.predict), "Model.predict")
     yield "## AsyncClient"
     public = [name for name, _ in inspect.getmembers(Client, inspect.isfunction) if not name.startswith("_")]
     absent = " and ".join(f"`{name}`" for name in public if not hasattr(AsyncClient, name))
@@ -167,7 +173,7 @@ def _title(kind: type) -> str:
 def _commands() -> Iterator[str]:
     yield "# Commands"
     yield _table(("topic", "commands"), ((topic, ", ".join(map(_link, of))) for topic, of in cli._COMMANDS.items()))
-    yield "Every command has `--help`, and `--json` to print JSON. REF [names an asset](../use.md#naming-assets)."
+    yield "Every command has `--help`. All but `serve` have `--json`. REF [names an asset](../use.md#naming-assets)."
     yield re.sub(r'(eval ".*")', r"`\1`", cli.polyshare.epilog or "")
     yield from _subcommands(cli.polyshare, ())
 

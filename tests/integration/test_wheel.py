@@ -7,6 +7,7 @@ import subprocess
 import sys
 import zipfile
 from pathlib import Path
+from unittest.mock import patch
 
 import httpx
 import pytest
@@ -97,6 +98,13 @@ def test_the_extra_predict_loads_runs_and_serves_without_the_packages_of_a_regis
         (tmp_path / "rows.json").write_text(json.dumps(ROWS))
         user.polyshare("run", REF, "--input", "rows.json", "--keep", "town", "--output", "found.jsonl")
         assert [json.loads(line)["label"] for line in (tmp_path / "found.jsonl").read_text().splitlines()] == LABELS
+        unpinned = {
+            "POLYSHARE_CONFIG": "none",
+            "POLYSHARE_URL": late.profile.url,
+            "POLYSHARE_TOKEN": late.profile.token,
+        }
+        with patch.dict(user.environ, unpinned):
+            assert "is not verified" in user.polyshare("run", REF, "--input", "rows.json", expect=1)
         with served(user.environ, REF, python=python) as server:
             assert [row["label"] for row in server.http.post("/predict", json=ROWS).json()["predictions"]] == LABELS
 

@@ -1,5 +1,6 @@
 """A registry on fakes whose model `acme/late` has a real translation, and `polyshare serve` as a process."""
 
+import asyncio
 import json
 import os
 import queue
@@ -7,11 +8,14 @@ import subprocess
 import sys
 import threading
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import httpx
 import numpy as np
 
 from polyshare.client.profile import save_profile
+from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.web.serving.app import Application
 from tests.support.parcels import HEADER, parcels
 from tests.support.paths import VECTORS
 from tests.support.vouched_registry import vouched_registry
@@ -89,3 +93,22 @@ def served(environ, *arguments, python=sys.executable):
         finally:
             process.terminate()
             reader.join()
+
+
+def as_model(predictor):
+    """What the server needs of a verified model."""
+    identity = {"version": "acme/late@1", "contract": "0x01", "translation": "0x02"}
+    return SimpleNamespace(predictor=predictor, columns=predictor.columns, classes=predictor.classes, **identity)
+
+
+def call(model, path, *, token="", method=None, **request):
+    """One request to the server's application, in this process. `model` can also be a function that returns it."""
+    current = model if callable(model) else lambda: model
+
+    async def send():
+        transport = httpx.ASGITransport(Application(current, token, Telemetry()))
+        async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as client:
+            has_body = "json" in request or "content" in request
+            return await client.request(method or ("POST" if has_body else "GET"), path, **request)
+
+    return asyncio.run(send())

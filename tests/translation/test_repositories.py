@@ -1,7 +1,6 @@
 """Small networks in the layout of the Hugging Face Hub: lengths, padding, texts, reduced types and large files."""
 
 import csv
-import json
 import shutil
 
 import numpy as np
@@ -11,10 +10,12 @@ from polyshare.errors import Mismatch
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
 from polyshare.hardware.run import InputFile, limits_for, run
+from polyshare.inference import Predictor
 from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Options, TranslationFailed
 from tests.support.paths import CACHE, TRANSLATION
+from tests.support.served_model import as_model, call
 from tests.support.translation import workshop
 from tests.support.translation.workshop import Workshop
 
@@ -35,17 +36,6 @@ def translate(name, folder, options=None, **more):
 def conforms(model, folder):
     found = conform(model.parent, CPU, data=folder / "test", cache=CACHE, limits=limits_for(model))
     return found.outcome == "MATCH" and found.as_certified
-
-
-_PREDICT = """
-import json, pathlib, sys
-sys.path.insert(0, sys.argv[1])
-from polyshare.inference import Predictor
-model = Predictor(pathlib.Path(sys.argv[2]), json.loads(sys.argv[3]))
-print(model.takes, [one.name for one in model.outputs], len(model.trial()))
-for data in ("good", ["good", "bad"], {"text": ["good", "bad"]}, [{"id": 1, "text": "good"}, {"id": 2, "text": "bad"}]):
-    print([row["label"] for row in model.predict(data).records()])
-"""
 
 
 def test_texts_in_and_labels_out(tmp_path):
@@ -69,14 +59,14 @@ def test_texts_in_and_labels_out(tmp_path):
         ["good film", "007", "POSITIVE"],
         ["bad", "008", "NEGATIVE"],
     ]
-    rules = json.dumps(document.rules())
-    assert workshop.run(
-        "uv:gate", "-c", _PREDICT, str(workshop.prepare("uv:gate").programs), str(model), rules
-    ).splitlines() == [
-        "texts ['label', 'score', 'logits'] 1",
-        "['POSITIVE']",
-        *["['POSITIVE', 'NEGATIVE']"] * 3,
-    ]
+
+    served, texts = as_model(Predictor(model, document.rules())), ["good", "bad"]
+    assert len(served.predictor.trial()) == 1
+    for data in (texts, {"text": texts}, [{"id": 1, "text": "good"}, {"id": 2, "text": "bad"}]):
+        found = call(served, "/predict", json=data).json()["predictions"]
+        assert [row["label"] for row in found] == ["POSITIVE", "NEGATIVE"]
+    request = {"inputs": [{"name": "text", "datatype": "BYTES", "shape": [2], "data": texts}]}
+    assert call(served, "/v2/models/late/infer", json=request).json()["outputs"][0]["data"] == ["POSITIVE", "NEGATIVE"]
 
 
 @pytest.mark.parametrize(

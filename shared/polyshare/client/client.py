@@ -620,6 +620,8 @@ class Client:
     ) -> Model:
         """Fetch a model's ONNX translation, verify it, and load it in this process. Needs the extra `predict`.
 
+        `polyshare.load` does the same with the saved profile and the cache.
+
         Raises Conflict if the model is revoked or has no translation, and Mismatch or Undecided if it is not verified.
 
         Args:
@@ -636,14 +638,14 @@ class Client:
         hardware = Hardware(provider, options or {}, allow_cpu, threads)
         return load_from(self._connection, model, Policy(max_age, allow_revoked), hardware)
 
-    def predict(self, /, model: str | PathLike[str], data: Any, **parameters: str) -> Answers:
+    def predict(self, model: str | PathLike[str], data: Any) -> Answers:
         """Load a model and predict once. To predict several times, keep the result of `load`.
 
         Args:
             model: As for `load`.
-            data, parameters: As for `Model.predict`.
+            data: As for `Model.predict`.
         """
-        return self.load(model).predict(data, **parameters)
+        return self.load(model).predict(data)
 
     def certificate(self, ref: str) -> Certificate:
         """The certificate of a translation, or of a model's newest one. Raises Conflict if there is none."""

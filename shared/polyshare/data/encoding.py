@@ -194,11 +194,7 @@ def numbers_of(
 def days_of(table: Table, name: str, trained: str | None, options: Options, report: Report | None = None) -> np.ndarray:
     """A column that must have dates, as days since 1970. `trained` is the order in the training data."""
     found = dates.read(table.columns[name], options)
-    fitting = dates.orders([found])
-    if table.habits:
-        earlier = table.habits.orders.get(name, fitting)
-        fitting = table.habits.orders[name] = [one for one in fitting if one in earlier] or earlier
-        table.habits.check(name, fitting, table.where(0), _dates_advice(fitting))
+    fitting = _fitting_orders(table, name, found)
     order = next((one for one in (options.dates, trained) if one in fitting), None)
     days = found.days[order or fitting[0]]
     wrong = np.flatnonzero((np.isnan(days) & ~found.missing)[found.codes])
@@ -209,16 +205,26 @@ def days_of(table: Table, name: str, trained: str | None, options: Options, repo
             f"are also categories={as_typed(name)} and drop={as_typed(name)}"
         )
     differs = np.any([(found.days[other] != days) & ~found.missing for other in fitting], axis=0)
-    if order is None and differs.any():
-        raise Unreadable(
-            f"{table.where(int(np.argmax(differs[found.codes])), name)}: the order of day and month is ambiguous. "
-            f"Choose with {_dates_advice(fitting)}"
-        )
-    if table.habits and order and differs.any():
-        table.habits.use(name, order, table.where(int(np.argmax(differs[found.codes])), name))
+    if differs.any():
+        place = table.where(int(np.argmax(differs[found.codes])), name)
+        if order is None:
+            raise Unreadable(f"{place}: the order of day and month is ambiguous. Choose with {_dates_advice(fitting)}")
+        if table.habits:
+            table.habits.use(name, order, place)
     if table.habits and report and (order is None or order != (options.dates or trained)):
         _note_order(table, name, found, order or fitting[0], report)
     return np.asarray(days[found.codes])
+
+
+def _fitting_orders(table: Table, name: str, found: dates.Dates) -> list[str]:
+    """The orders of day and month that fit these dates, and those in earlier parts of the file."""
+    fitting = dates.orders([found])
+    if not table.habits:
+        return fitting
+    earlier = table.habits.orders.get(name, fitting)
+    fitting = table.habits.orders[name] = [one for one in fitting if one in earlier] or earlier
+    table.habits.check(name, fitting, table.where(0), _dates_advice(fitting))
+    return fitting
 
 
 def _note_order(table: Table, name: str, found: dates.Dates, order: str, report: Report) -> None:

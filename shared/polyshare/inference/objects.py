@@ -99,15 +99,19 @@ def arrays(data: Any, inputs: Sequence[Tensor], columns: Collection[str]) -> dic
     named = [one for one in inputs if one.name in first and is_sequence(first[one.name])]
     if not named:
         return None
-    if isinstance(data, Mapping):
-        if all(one.name in columns and not _is_nested(data[one.name]) for one in named):
-            return None
-        return {one.name: array(data[one.name], one) for one in inputs if one.name in data}
-    given = [one for one in inputs if one.name in first]
-    for number, row in enumerate(data, 1):
-        if lacking := [one.name for one in given if not isinstance(row, Mapping) or one.name not in row]:
+    if not isinstance(data, Mapping):
+        return _arrays_of_rows(data, [one for one in inputs if one.name in first])
+    are_columns = all(one.name in columns and not _is_nested(data[one.name]) for one in named)
+    if are_columns:
+        return None
+    return {one.name: array(data[one.name], one) for one in inputs if one.name in data}
+
+
+def _arrays_of_rows(rows: Sequence[Any], inputs: Sequence[Tensor]) -> dict[str, np.ndarray]:
+    for number, row in enumerate(rows, 1):
+        if lacking := [one.name for one in inputs if not isinstance(row, Mapping) or one.name not in row]:
             raise Refused(f"{TABLE}, row {number} has nothing for input {listed(lacking)}")
-    return {one.name: array([row[one.name] for row in data], one) for one in given}
+    return {one.name: array([row[one.name] for row in rows], one) for one in inputs}
 
 
 def media(samples: Sequence[Any], suffix: str) -> list[Source]:

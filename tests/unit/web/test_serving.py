@@ -1,29 +1,29 @@
 """The routes of `polyshare serve`, with a real translation."""
 
-import asyncio
 import base64
 import gzip
+import io
 import json
 
-import httpx
+import numpy as np
 import pytest
 from cloudevents.conversion import to_binary, to_structured
 from cloudevents.http import CloudEvent, from_http
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from openapi_spec_validator import validate
+from PIL import Image
 
 from polyshare.client import Client
 from polyshare.errors import Unavailable
-from polyshare.telemetry.opentelemetry import Telemetry
-from polyshare.web.serving.app import Application
+from polyshare.inference import Predictor
 from polyshare.web.serving.call import LARGEST_BODY
+from tests.support.echo_model import echo_model
 from tests.support.parcels import from_german_excel, text
-from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, late_registry
+from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
 
 INFER = "/v2/models/late/infer"
 CSV = {"content-type": "text/csv"}
-TELEMETRY = Telemetry()
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(st.characters(), max_size=5),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from([*ROWS[0], "X"]), inner, max_size=3),
@@ -40,19 +40,6 @@ def model(tmp_path_factory):
 
 def revoked():
     raise Unavailable("it is revoked")
-
-
-def call(model, path, *, token="", method=None, **request):
-    """`model` can also be a function that returns it."""
-    current = model if callable(model) else lambda: model
-
-    async def send():
-        transport = httpx.ASGITransport(Application(current, token, TELEMETRY))
-        async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as client:
-            has_body = "json" in request or "content" in request
-            return await client.request(method or ("POST" if has_body else "GET"), path, **request)
-
-    return asyncio.run(send())
 
 
 def labels(document):
@@ -159,6 +146,20 @@ def test_open_inference_protocol_takes_raw_columns(model):
     assert "in version 1" in call(model, "/v2/models/late/versions/2/ready").json()["error"]
     rounded = call(model, INFER, json={"inputs": tensors([ROWS[0] | {"price": 1.5}])})
     assert (rounded.status_code, "'price'" in rounded.json()["error"]) == (400, True)
+
+
+def test_image_is_a_body_or_a_binary_input(tmp_path):
+    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float32", 3, 2, 2)), {}))
+    Image.new("RGB", (2, 2), "red").save(file := io.BytesIO(), "PNG")
+    image, red = file.getvalue(), np.repeat([1.0, 0, 0], 4).tolist()
+    (found,) = call(model, "/predict", content=image, headers={"content-type": "image/png"}).json()["predictions"]
+    assert np.ravel(list(found.values())).tolist() == red
+
+    binary = len(image).to_bytes(4, "little") + image
+    tensor = {"name": "image", "datatype": "BYTES", "shape": [1], "parameters": {"binary_data_size": len(binary)}}
+    header = json.dumps({"inputs": [tensor]}).encode()
+    answer = call(model, INFER, content=header + binary, headers={"inference-header-content-length": str(len(header))})
+    assert answer.json()["outputs"][0]["data"] == red
 
 
 def test_token_guards_all_but_the_probes(model):

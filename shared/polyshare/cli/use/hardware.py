@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from polyshare.hardware.providers import Target
     from polyshare.hardware.run import InputFile, RunResult
     from polyshare.sandbox.limits import Limits
+    from polyshare.verify import Report
 
 _MOST_NAMED, _MOST_VALUES = 20, 8
 _ONLY_TRANSLATIONS = "this machine has no sandbox ({}), so run takes only the verified translations of a registry"
@@ -245,13 +246,21 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client(cache=True) as client:
         document = _runnable(client, model, no_sandbox)
         fetched = client.fetch(document, Path(folder), progress=out.progress)
-        if no_sandbox and (fetched.document or document).kind != "translation":
-            raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: run polyshare translate {model} --wait")
+        if no_sandbox:
+            _require_verified_translation(client.verify(folder), model, _ONLY_TRANSLATIONS.format(no_sandbox))
         if not allow_revoked:
             (fetched.document or document).refuse_revoked(model, "use another version, or --allow-revoked")
         if fetched.revoked_sources:
             out.note(f"warning: {model} was made from a revoked source: {', '.join(fetched.revoked_sources)}")
         yield Path(folder) / _onnx_files(document)[0]
+
+
+def _require_verified_translation(report: Report, model: str, rule: str) -> None:
+    """A revocation is the caller's matter."""
+    if report.document is None or report.document.kind != "translation":
+        raise Invalid(f"{rule}: run polyshare translate {model} --wait")
+    if report.verdict in ("mismatch", "undecided"):
+        raise Invalid(f"{rule}, and {model} is not verified: polyshare trust show says which ledger you trust")
 
 
 def _onnx_files(document: AssetDocument) -> list[str]:

@@ -61,12 +61,13 @@ class Model:
         """The answers to raw inputs. Notices about the inputs, such as a missing value, are also warnings.
 
         The result has `outputs` (arrays by name), `records()` (a dict for each row), `to_pandas()` and `notices`.
+        Keyword arguments say how to read the data, such as `dates="dmy"`.
+
         Raises Invalid, which names the row and the column, if an input does not fit.
 
         Args:
             data: A frame, a dict, a list of dicts, an array, or the `Path` of a file. Pretrained models take texts,
                 images or sounds.
-            parameters: How to read the data, such as `dates="dmy"`.
         """
         from polyshare.inference import Refused
 

@@ -224,8 +224,13 @@ def _of_rows(
     cells = {name: pa.chunked_array(parts) for name, parts in chunks.items()}
     order = fields or _field_order(cells, first, longest)
     columns = [(name, None if name in nested else cells[name]) for name in order]
-    unchanged = {name: np.fromiter((row.get(name) for row in kept), object) for name in order if originals}
-    return replace(_table(file, columns, np.array(lines), report, empty), originals=unchanged)
+    return replace(_table(file, columns, np.array(lines), report, empty), originals=_by_column(kept, order))
+
+
+def _by_column(rows: Sequence[dict[str, Any]], names: Sequence[str]) -> dict[str, np.ndarray]:
+    if not rows:
+        return {}
+    return {name: np.fromiter((row.get(name) for row in rows), object) for name in names}
 
 
 def _field_order(columns: dict[str, Cells], first: list[str], longest: list[str]) -> list[str]:

@@ -1,5 +1,6 @@
 """polyshare.load gives only a verified translation, from the registry or from a folder."""
 
+import html
 from dataclasses import replace
 
 import pandas as pd
@@ -65,3 +66,10 @@ def test_fetched_folder_is_loaded_offline(late, monkeypatch):
         file.write(b"\0")
     with pytest.raises(polyshare.Mismatch, match=r"model\.onnx"):
         polyshare.load("late-onnx")
+
+
+def test_page_of_a_translated_model_shows_the_calls(late):
+    model, dataset = (late.server.call("page", "GET", f"/assets/{one.id}") for one in (late.versions[2], late.dataset))
+    assert 'polyshare.load("acme/late@2")' in html.unescape(model.body.decode())
+    assert b"polyshare serve acme/late@2" in model.body
+    assert b"polyshare serve" not in dataset.body
