@@ -98,6 +98,8 @@ def test_the_extra_predict_loads_runs_and_serves_without_the_packages_of_a_regis
         (tmp_path / "rows.json").write_text(json.dumps(ROWS))
         user.polyshare("run", REF, "--input", "rows.json", "--keep", "town", "--output", "found.jsonl")
         assert [json.loads(line)["label"] for line in (tmp_path / "found.jsonl").read_text().splitlines()] == LABELS
+        user.polyshare("fetch", REF, "--onnx")
+        assert LABELS[0] in user.polyshare("run", "late-onnx", "--input", "rows.json")
         unpinned = {
             "POLYSHARE_CONFIG": "none",
             "POLYSHARE_URL": late.profile.url,

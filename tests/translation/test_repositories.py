@@ -14,8 +14,8 @@ from polyshare.inference import Predictor
 from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Options, TranslationFailed
+from tests.support import served_model
 from tests.support.paths import CACHE, TRANSLATION
-from tests.support.served_model import as_model, call
 from tests.support.translation import workshop
 from tests.support.translation.workshop import Workshop
 
@@ -60,13 +60,14 @@ def test_texts_in_and_labels_out(tmp_path):
         ["bad", "008", "NEGATIVE"],
     ]
 
-    served, texts = as_model(Predictor(model, document.rules())), ["good", "bad"]
+    served, texts = served_model.as_model(Predictor(model, document.rules())), ["good", "bad"]
     assert len(served.predictor.trial()) == 1
     for data in (texts, {"text": texts}, [{"id": 1, "text": "good"}, {"id": 2, "text": "bad"}]):
-        found = call(served, "/predict", json=data).json()["predictions"]
+        found = served_model.call(served, "/predict", json=data).json()["predictions"]
         assert [row["label"] for row in found] == ["POSITIVE", "NEGATIVE"]
     request = {"inputs": [{"name": "text", "datatype": "BYTES", "shape": [2], "data": texts}]}
-    assert call(served, "/v2/models/late/infer", json=request).json()["outputs"][0]["data"] == ["POSITIVE", "NEGATIVE"]
+    answer = served_model.call(served, "/v2/models/late/infer", json=request)
+    assert answer.json()["outputs"][0]["data"] == ["POSITIVE", "NEGATIVE"]
 
 
 @pytest.mark.parametrize(

@@ -144,6 +144,7 @@ def test_open_inference_protocol_takes_raw_columns(model):
     assert (found["id"], found["model_version"], found["parameters"]["contract"]) == ("a", "1", model.contract)
 
     assert "in version 1" in call(model, "/v2/models/late/versions/2/ready").json()["error"]
+    assert "only the model late" in call(model, "/v2/models/acme/late/ready").json()["error"]
     rounded = call(model, INFER, json={"inputs": tensors([ROWS[0] | {"price": 1.5}])})
     assert (rounded.status_code, "'price'" in rounded.json()["error"]) == (400, True)
 

@@ -20,11 +20,12 @@ from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
+from polyshare.cli.use.trust_root import pinned
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
-from polyshare.verify.document import files_of
+from polyshare.verify.document import DOCUMENT, files_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -238,8 +239,11 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
     """The path of an ONNX file. An asset is fetched and verified first. `no_sandbox` says why there is none."""
     if Path(model).is_file():
         if no_sandbox:
-            raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass the model's name instead of {model}")
+            raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass a name or a fetched folder, not {model}")
         yield Path(model)
+        return
+    if Path(model, DOCUMENT).is_file():
+        yield _fetched_translation(Path(model))
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
@@ -253,6 +257,13 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
         if fetched.revoked_sources:
             out.note(f"warning: {model} was made from a revoked source: {', '.join(fetched.revoked_sources)}")
         yield Path(folder) / _onnx_files(document)[0]
+
+
+def _fetched_translation(folder: Path) -> Path:
+    """The ONNX file in a folder from `fetch --onnx`, which is verified without a network."""
+    from polyshare.client.serving.copies import Policy, required, verified
+
+    return verified(folder, required(pinned()), Policy(allow_revoked=True)).onnx()
 
 
 def _require_verified_translation(report: Report, model: str, rule: str) -> None:

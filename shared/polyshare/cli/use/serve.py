@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import threading
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
 import click
 
@@ -85,6 +87,7 @@ def _of_folder(folder: Path, follow: Follow, hardware: Hardware) -> Callable[[],
     refuse_given(("max_age", "interval", "fall_back", "folder"), "needs a reference: a folder is not followed")
     trust_root = read_trust(follow.trust) if follow.trust else pinned()
     model = from_folder(folder, trust_root, follow.policy(None), hardware)
+    logging.getLogger("polyshare").warning("using %s; a folder follows no alias, and obeys no recall", model.version)
     return lambda: model
 
 
@@ -116,8 +119,12 @@ def _print_service(ref: str, image: str, follow: Follow) -> None:
     import yaml
 
     from polyshare.client.serving import knative
+    from polyshare.transport.connections import LOCAL
 
-    objects = knative.objects(ref, image, follow.profile(), _options_on_a_cluster())
+    profile = follow.profile()
+    if LOCAL.fullmatch(urlsplit(profile.url).hostname or ""):
+        echo("warning: pods can't reach a registry that has only a local address: see polyshare up --host", err=True)
+    objects = knative.objects(ref, image, profile, _options_on_a_cluster())
     for line in yaml.safe_dump_all(objects, sort_keys=False).splitlines():
         echo(line)
 

@@ -34,6 +34,10 @@ class Policy:
     max_age: float | None = None  # of the proof's block, in seconds
     allow_revoked: bool = False  # accept revoked sources
 
+    def __post_init__(self) -> None:
+        if not isinstance(self.max_age, int | float | None):
+            raise Invalid(f"max_age is a number of seconds, such as 3600, not {self.max_age!r}")
+
     def is_too_old(self, proven_at: int) -> bool:
         if self.max_age is None:
             return False
@@ -62,6 +66,12 @@ class Copy:
     def translation(self) -> str | None:
         """The asset's own contract, if it is a translation."""
         return self.document.address if self.document.kind == Kind.TRANSLATION.label else None
+
+    def onnx(self) -> Path:
+        """The file of a translation. Raises Invalid for other assets: only the gate vouches for a file's operators."""
+        if self.translation is None:
+            raise Invalid(f"{self.folder} has no ONNX translation: get it with polyshare fetch {self.version} --onnx")
+        return self.folder / "model.onnx"
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,7 +156,7 @@ def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
 
 def required(trust_root: TrustRoot | None) -> TrustRoot:
     if trust_root is None:
-        raise Misconfigured("no ledger is pinned, so nothing can be verified: run polyshare trust pin, or pass --trust")
+        raise Misconfigured("no ledger is pinned, so nothing can be verified: run polyshare trust pin")
     return trust_root
 
 

@@ -77,8 +77,8 @@ class Follower(Generic[_T]):
             reason = self._recall or self._failures.get(_FOLLOW) or "it is being downloaded"
             raise Unavailable(f"{self._ref} is not available: {reason}")
         if self._registry.policy.is_too_old(active.copy.proven_at):
-            since = minute(active.copy.proven_at)
-            raise Unavailable(f"{active.copy.version} may be revoked: its newest proof, from {since}, is too old")
+            age = f"from {minute(active.copy.proven_at)}, is too old for --max-age {self._registry.policy.max_age}s"
+            raise Unavailable(f"{active.copy.version} may be revoked: its newest proof, {age}")
         return active.value
 
     def start(self, interval: float) -> None:
@@ -120,7 +120,8 @@ class Follower(Generic[_T]):
                 _log.warning("can't %s: %s", step, error, exc_info=not is_expected)
             self._failures[step] = error
         else:
-            self._failures.pop(step, None)
+            if self._failures.pop(step, None) is not None:
+                _log.info("can %s again", step)
 
     def _check_recall(self) -> None:
         if self._active is None:
@@ -203,14 +204,20 @@ class Follower(Generic[_T]):
         self._shelf.write(kept)
 
     def _announce(self) -> None:
+        value = self._current_or_none()
+        if self._announced and self._announced[0] is value:
+            return
+        if value is None and self._active is not None:
+            _log.warning("stopped using %s, because its newest proof is too old", self._active.copy.version)
+        self._announced = []  # a call that fails may have had an effect
+        self._changed(value)
+        self._announced = [value]
+
+    def _current_or_none(self) -> _T | None:
         try:
-            value = self.current()
+            return self.current()
         except Unavailable:
-            value = None
-        if not self._announced or self._announced[0] is not value:
-            self._announced = []  # a call that fails may have had an effect
-            self._changed(value)
-            self._announced = [value]
+            return None
 
 
 def _is_copy_of(copy: Copy, document: AssetDocument) -> bool:

@@ -47,10 +47,8 @@ class Model:
     """
 
     def __init__(self, copy: Copy, hardware: Hardware) -> None:
-        if copy.translation is None:  # only the gate vouches for the operators of an ONNX file
-            raise Invalid(f"{copy.folder} has no ONNX translation: get it with polyshare fetch {copy.version} --onnx")
-        self.version, self.contract, self.translation = copy.version, copy.contract, copy.translation
-        self.predictor = _open(copy, hardware)
+        self.predictor = _open(copy.onnx(), copy.version, hardware)
+        self.version, self.contract, self.translation = copy.version, copy.contract, copy.document.address
         self.columns, self.classes = self.predictor.columns, self.predictor.classes
         self._download: tempfile.TemporaryDirectory[str] | None = None  # is deleted with the model
 
@@ -143,16 +141,16 @@ def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hard
     return Model(copy, hardware)
 
 
-def _open(copy: Copy, hardware: Hardware) -> Predictor:
+def _open(path: Path, version: str, hardware: Hardware) -> Predictor:
     try:
         from polyshare.inference import Predictor, Refused
     except ModuleNotFoundError as error:
         raise Misconfigured(f"predictions need the package {error.name}: pip install 'polyshare[predict]'") from error
 
-    rules = certificate.decode((copy.folder / "certificate.json").read_bytes()).rules()
+    rules = certificate.decode(path.with_name("certificate.json").read_bytes()).rules()
     try:
         return Predictor(
-            copy.folder / "model.onnx",
+            path,
             rules,
             provider=named(hardware.provider).execution,
             options=hardware.options,
@@ -160,4 +158,4 @@ def _open(copy: Copy, hardware: Hardware) -> Predictor:
             threads=hardware.threads,
         )
     except Refused as error:
-        raise Invalid(f"{copy.version} can't be loaded: {error}") from error
+        raise Invalid(f"{version} can't be loaded: {error}") from error

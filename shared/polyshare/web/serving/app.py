@@ -28,7 +28,7 @@ from polyshare.web.threads import in_thread
 Handler = Callable[[Call], Response]
 
 _MODEL = "/v2/models/{name}"
-_MODEL_PATH = re.compile(r"/v2/models/(?P<name>[^/]+)(/versions/(?P<version>[^/]+))?(?P<action>/ready|/infer)?")
+_MODEL_PATH = re.compile(r"/v2/models/(?P<name>.+?)(/versions/(?P<version>[^/]+))?(?P<action>/ready|/infer)?")
 _ROUTES: dict[str, dict[str, Handler]] = {
     "/": {"GET": predictions.describe, "POST": predictions.predict},  # senders of events often use the root
     "/predict": {"POST": predictions.predict},

@@ -42,6 +42,8 @@ def test_what_is_not_verified_is_refused(late):
     signers = {"signers": {"alice": key.decode()}}
     with pytest.raises(polyshare.Undecided, match="sign"):
         Client(replace(late.profile, ledger=late.profile.ledger | signers)).load(REF)
+    with pytest.raises(polyshare.Invalid, match="number of seconds"):
+        polyshare.load(REF, max_age="1h")
     with pytest.raises(polyshare.Invalid, match="CUDAExecutionProvider"):
         polyshare.load(REF, provider="cuda")
     late.revoke(1)
