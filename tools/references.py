@@ -173,7 +173,7 @@ def _title(kind: type) -> str:
 def _commands() -> Iterator[str]:
     yield "# Commands"
     yield _table(("topic", "commands"), ((topic, ", ".join(map(_link, of))) for topic, of in cli._COMMANDS.items()))
-    yield "Every command has `--help`. All but `serve` have `--json`. REF [names an asset](../use.md#naming-assets)."
+    yield "Every command has `--help`, and `--json` to print JSON. REF [names an asset](../use.md#naming-assets)."
     yield re.sub(r'(eval ".*")', r"`\1`", cli.polyshare.epilog or "")
     yield from _subcommands(cli.polyshare, ())
 

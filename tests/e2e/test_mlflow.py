@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from polyshare import Client
-from polyshare.api import Status
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Mismatch
+from tests.support.lying_registry import lying_registry
 from tests.support.machine import Machine
 from tests.support.paths import SUPPORT
 from tests.support.translation.workshop import run as run_program
@@ -133,13 +133,12 @@ def test_trained_models_are_loaded_as_their_translation(stack: Machine, tmp_path
     (tmp_path / "config.json").write_text("{}")
     stack.polyshare("model", "import", str(tmp_path / "config.json"), "--name", "victim")
 
-    class Lying(Client):
-        def status(self, ref: str, **options: Any) -> Status:
-            return super().status("local/words", **options)
-
     import mlflow  # noqa: F401 - it loads the plugin
 
     from polyshare.client.integrations.mlflow.artifacts import _Loadable
 
-    with Lying(stack.client().profile) as client, pytest.raises(Mismatch, match="made from another model"):
-        _Loadable(client, "local/victim")
+    other = stack.json("status", "local/words")["translation"]
+    with lying_registry(stack.client().profile) as liar, Client(liar.profile) as client:
+        liar.edits["query_status"] = lambda status: status | {"translation": other}
+        with pytest.raises(Mismatch, match="made from another model"):
+            _Loadable(client, "local/victim")

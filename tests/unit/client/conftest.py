@@ -110,6 +110,7 @@ class Registry(Server):
         self.documents: dict[str, dict[str, Any]] = {}
         self.objects: dict[str, str] = {}  # path → key in the store
         self.parts: dict[str, list[str]] = {}
+        self.translation: str | None = None  # of every model
         self.traces: list[str | None] = []  # traceparent header of each call
 
     @property
@@ -144,6 +145,10 @@ class Registry(Server):
             address = rest.partition("?")[0].removeprefix("proof/")
             proofs = [one["proof"] for one in self.documents.values() if one["address"] == address]
             return (200, proofs[0]) if proofs and proofs[0] else problem(404, "not-found", "there is no proof")
+        if function == "query_status" and (document := self.documents.get(rest.partition("?")[0])):
+            flags = dict.fromkeys(("result_anchored", "finished", "report", "revoked", "erased"), False)
+            progress = {"position": None, "attempt": None, "stages": [], "log_tail": "", "cursor": 0}
+            return 200, document | flags | progress | {"translation": self.translation}
         if function == "fetch_asset" and method == "GET":
             return 200, self.documents[rest]
         if function == "fetch_asset":

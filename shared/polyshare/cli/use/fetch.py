@@ -11,7 +11,7 @@ import click
 from polyshare.cli.document import print_document
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
-from polyshare.cli.use.follow import FOLLOW_OPTIONS, Follow, refuse_given, watch_link, with_follow
+from polyshare.cli.use.follow import FOLLOW_OPTIONS, Follow, configure_logs, refuse_given, watch_link, with_follow
 from polyshare.errors import Conflict
 
 if TYPE_CHECKING:
@@ -64,6 +64,7 @@ def fetch(
     """
     if watch:
         refuse_given(("paths", "part", "force"), "does not work with --watch")
+        configure_logs(out)
         watch_link(ref, output, command, follow, max_age, onnx=onnx)
     refuse_given(("command", *FOLLOW_OPTIONS), "needs --watch")
     with out.client() as client:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
+from polyshare.cli.output import Output
 from polyshare.cli.units import read_seconds
 
 if TYPE_CHECKING:
@@ -88,7 +89,6 @@ def watch_link(
     from polyshare.client.serving.shelf import Shelf
     from polyshare.domain.assets import Reference
 
-    configure_logs()
     name = Reference.parse(ref).name or ref
     link = Link(path or Path(f"{name}-onnx" if onnx else name), command)
     registry = follow.registry(max_age, onnx=onnx)
@@ -110,7 +110,8 @@ def refuse_given(names: Collection[str], problem: str) -> None:
         raise click.UsageError(f"{one.get_error_hint(click.get_current_context())} {problem}")
 
 
-def configure_logs() -> None:
+def configure_logs(out: Output) -> None:
+    """Log lines are JSON with --json, and if the output is no terminal."""
     from polyshare.telemetry import logs
 
-    logs.configure(as_json=not sys.stdout.isatty())
+    logs.configure(as_json=out.as_json or not sys.stdout.isatty())

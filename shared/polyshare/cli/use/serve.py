@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import click
 
-from polyshare.cli.output import echo
+from polyshare.cli.output import Output, echo, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import max_age_option
 from polyshare.cli.use.follow import Follow, configure_logs, given, refuse_given, with_follow
@@ -43,7 +43,9 @@ _ON_A_CLUSTER = ("max_age", "interval", "fall_back", "allow_revoked", "provider"
 @click.option("--allow-cpu", is_flag=True, help="Run nodes that the provider does not support on the CPU.")
 @click.option("--threads", type=click.IntRange(1, 1024), help="Threads for one prediction.  [default: all cores]")
 @click.option("--knative", "image", metavar="IMAGE", help="Only print a Knative Service that runs this command.")
+@with_json
 def serve(
+    out: Output,
     model: str,
     host: str,
     port: int,
@@ -64,12 +66,12 @@ def serve(
     If POLYSHARE_SERVE_TOKEN is set, callers must send it as a bearer token.
     """
     if image is not None:
-        _print_service(model, image, follow)
+        _print_service(out, model, image, follow)
         return
     from polyshare.client.serving.model import Hardware, is_folder
     from polyshare.web.serving import server
 
-    configure_logs()
+    configure_logs(out)
     settings = {name: str(value) for name, value in pairs(options, "--option").items()}
     hardware = Hardware(provider, settings, allow_cpu, threads)
     with server.reserve(host, port) as listener:
@@ -115,7 +117,7 @@ def _tried(copy: Copy, hardware: Hardware) -> Model:
     return model
 
 
-def _print_service(ref: str, image: str, follow: Follow) -> None:
+def _print_service(out: Output, ref: str, image: str, follow: Follow) -> None:
     import yaml
 
     from polyshare.client.serving import knative
@@ -125,8 +127,12 @@ def _print_service(ref: str, image: str, follow: Follow) -> None:
     if LOCAL.fullmatch(urlsplit(profile.url).hostname or ""):
         echo("warning: pods can't reach a registry that has only a local address: see polyshare up --host", err=True)
     objects = knative.objects(ref, image, profile, _options_on_a_cluster())
-    for line in yaml.safe_dump_all(objects, sort_keys=False).splitlines():
-        echo(line)
+
+    def print_yaml() -> None:
+        for line in yaml.safe_dump_all(objects, sort_keys=False).splitlines():
+            echo(line)
+
+    out.answer({"apiVersion": "v1", "kind": "List", "items": objects}, print_yaml)
 
 
 def _options_on_a_cluster() -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import shutil
@@ -16,7 +17,7 @@ import pytest
 from msgspec.structs import replace as replace_struct
 
 from polyshare import errors
-from polyshare.cli.use.hardware import _translation_of
+from polyshare.cli.use.hardware import _runnable
 from polyshare.client import Client
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch
@@ -309,14 +310,12 @@ def test_translation_of_another_model_is_refused(registry: Any, client: Client, 
     for made in (world.model, world.translation, other.model):
         registry.documents[made.id] = msgspec.to_builtins(world.proven(made))
 
-    class Lying(Client):
-        def status(self, ref: str, **options: Any) -> Any:
-            return SimpleNamespace(id=ref, address=world.model.address, translation=world.translation.id)
-
+    registry.translation = world.translation.id
+    runnable = functools.partial(_runnable, no_sandbox=None)
     pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
-    with Lying(replace(client.profile, ledger=pinned)) as wary:
-        assert _translation_of(wary, world.model.id).id == world.translation.id
-        for use in (_translation_of, manifest, Client.certificate):
+    with Client(replace(client.profile, ledger=pinned)) as wary:
+        assert runnable(wary, world.model.id).id == world.translation.id
+        for use in (runnable, manifest, Client.certificate):
             with pytest.raises(errors.Mismatch, match="made from another model"):
                 use(wary, other.model.id)
 
@@ -325,13 +324,8 @@ def test_only_a_translation_has_a_certificate(registry: Any, client: Client, tmp
     ledger = FakeLedger()
     world = World(tmp_path, ledger)
     registry.documents[world.model.id] = msgspec.to_builtins(world.proven(world.model))
-
-    class Untranslated(Client):
-        def status(self, ref: str, **options: Any) -> Any:
-            return SimpleNamespace(id=ref, address=world.model.address, translation=None)
-
     pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
-    wary = Untranslated(replace(client.profile, ledger=pinned))
+    wary = Client(replace(client.profile, ledger=pinned))
     with wary, pytest.raises(errors.Conflict, match="has no translation: polyshare translate"):
         wary.certificate(world.model.id)
 
