@@ -12,9 +12,7 @@ from mypy import api
 
 from polyshare.sandbox.environment import environment_folder, names, programs
 
-# The frameworks are not installed here, so their types are unknown.
-FLAGS = ["--strict", "--ignore-missing-imports", "--allow-subclassing-any", "--allow-untyped-decorators"]
-FLAGS += ["--no-warn-return-any", "--config-file=", "--cache-dir=.mypy_cache/programs", "--python-version=3.11"]
+CONFIG = Path(__file__).with_suffix(".ini")
 
 
 def main() -> int:
@@ -28,7 +26,7 @@ def main() -> int:
             group.update(found)
     errors: dict[str, None] = {}  # a program may be in several groups
     for group in groups:
-        output, problems, _ = api.run([*FLAGS, *(str(path) for path in group.values())])
+        output, problems, _ = api.run([f"--config-file={CONFIG}", *(str(path) for path in group.values())])
         errors.update(dict.fromkeys([*output.splitlines()[:-1], *problems.splitlines()]))
     print("\n".join(errors) or f"Success: no type errors in the programs of {len(names())} environments")
     return bool(errors)
