@@ -131,7 +131,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --no-deps --group data -o requirements/data.txt
 	$(LOCK) --group original -o requirements/original.txt
 	$(LOCK) --only-binary :none: --group formats -o requirements/formats.txt
-	$(LOCK) --group inference -o requirements/inference.txt
+	$(LOCK) --group inference --override requirements/inference.overrides -o requirements/inference.txt
 	$(LOCK) --group datasets -o requirements/datasets.txt
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra cluster -o requirements/functions.txt
