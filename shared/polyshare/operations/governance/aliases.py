@@ -1,4 +1,4 @@
-"""Aliases: movable names for versions, such as `production`. Each move is kept, and goes on the ledger."""
+"""Aliases: movable names for versions, such as `production`. The ledger records each move."""
 
 from __future__ import annotations
 
