@@ -40,7 +40,7 @@ class Report:
         self.add("warning", text)
 
     def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
-        """`3 missing values, in no category; first in …`. `about` tells counts apart, such as by their column."""
+        """Add a notice such as `3 missing values; first in …`. `about` identifies its subject, such as a column."""
         self.notice(f"{counted(count, noun)}{detail}; first in {place}")
 
     def text(self, most: int = 15) -> list[str]:
