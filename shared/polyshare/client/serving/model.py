@@ -120,7 +120,7 @@ def load_from(connection: Connection, model: str | PathLike[str], policy: Policy
     if is_folder(model):
         return from_folder(Path(model), connection.profile.trust_root(), policy, hardware)
     registry = Registry(connection, policy, onnx=True, progress=default_progress())
-    registry.trust_root()
+    registry.trust_root()  # without a pinned ledger, fail before the download
     document = registry.check(str(model))
     download = tempfile.TemporaryDirectory(prefix="polyshare-model-")
     loaded = Model(registry.download(document, lambda _: Path(download.name)), hardware)
@@ -134,7 +134,7 @@ def is_folder(model: str | PathLike[str]) -> bool:
 
 
 def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hardware: Hardware) -> Model:
-    """Verify a fetched translation without a network, and load it."""
+    """Verify a fetched translation without a network, and load it. Raises Revoked, Mismatch, Undecided or Invalid."""
     copy = verified(folder, required(trust_root), policy)
     if policy.is_too_old(copy.proven_at):
         raise Undecided(f"the proof in {folder} is from {minute(copy.proven_at)}, which is too old: fetch it again")
