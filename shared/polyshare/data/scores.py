@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -61,6 +62,25 @@ class Answers:
         return _residuals(self.predicted, self.true)
 
 
+@dataclass(frozen=True)
+class Tally:
+    """Counts for each class that is a label or an answer."""
+
+    rows: np.ndarray
+    answers: np.ndarray
+    hits: np.ndarray
+    mistakes: np.ndarray  # the positions of the true classes and of the predicted ones: (2, wrong rows)
+
+    @classmethod
+    def of(cls, predicted: np.ndarray, true: np.ndarray) -> Tally:
+        classes, codes = np.unique(np.concatenate([true, predicted]), return_inverse=True)
+        pairs = codes.reshape(2, -1)
+        labels, answers = pairs
+        is_hit = labels == answers
+        count = partial(np.bincount, minlength=len(classes))
+        return cls(count(labels), count(answers), count(labels[is_hit]), pairs[:, ~is_hit])
+
+
 def pooled(parts: Sequence[Answers]) -> Answers:
     true = np.concatenate([part.true for part in parts])
     predicted = np.concatenate([part.predicted for part in parts])
@@ -85,13 +105,14 @@ def metrics(predicted: np.ndarray, true: np.ndarray, *, classifies: bool) -> dic
 
 
 def _of_classes(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:
-    recalls, f1 = [], []
-    for one in np.unique(true):
-        is_predicted, is_true = predicted == one, true == one
-        hits = np.sum(is_predicted & is_true)
-        recalls.append(hits / np.sum(is_true))
-        f1.append(2 * hits / (np.sum(is_predicted) + np.sum(is_true)))
-    return {"accuracy": np.mean(predicted == true), "balanced_accuracy": np.mean(recalls), "f1": np.mean(f1)}
+    """As in scikit-learn, a class that is only predicted counts in F1, and not in the balanced accuracy."""
+    tally = Tally.of(predicted, true)
+    occurs = tally.rows > 0
+    return {
+        "accuracy": tally.hits.sum() / len(true),
+        "balanced_accuracy": np.mean(tally.hits[occurs] / tally.rows[occurs]),
+        "f1": np.mean(2 * tally.hits / (tally.rows + tally.answers)),
+    }
 
 
 def _of_quantities(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:

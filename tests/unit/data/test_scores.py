@@ -39,3 +39,8 @@ def test_luck_does_not_beat_the_baseline(seed):
 
 def test_small_errors_on_a_constant_target_give_no_high_r2():
     assert answers(np.zeros(50), np.full(50, 0.005)).metrics()["r2"] == 0
+
+
+def test_class_that_is_only_predicted_counts_in_f1_as_in_scikit_learn():
+    found = answers(np.array(["a", "a", "b", "b"]), np.array(["a", "c", "b", "b"])).metrics()
+    assert (found["f1"], found["balanced_accuracy"]) == pytest.approx(((2 / 3 + 1 + 0) / 3, 0.75))
