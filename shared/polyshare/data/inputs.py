@@ -89,13 +89,14 @@ class Reader:
         return None
 
     def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
-        return formats.read(source, self.options, self.report, self._expected(), most=most, partial=partial)
+        return formats.read(source, self.options, self.report, self.expected(), most=most, partial=partial)
 
     def tables(self, source: Source) -> Iterable[Table]:
         """The table in a file. A long one comes in parts, if its format allows that."""
-        return parts.read(source, self.options, self.report, self._expected())
+        return parts.read(source, self.options, self.report, self.expected())
 
-    def _expected(self) -> Expected:
+    def expected(self) -> Expected:
+        """The hints for finding the header of a table."""
         names = encoding.columns_of(self.encoding) or self.text_columns() or [one["name"] for one in self.inputs]
         takes_one_text = [one["dtype"] for one in self.inputs] == ["string"] and _width(self.inputs[0]) == 1
         if self.encoding:
@@ -112,10 +113,14 @@ class Reader:
         """The table with the encoding's column names. If it or the training had no header, positions decide."""
         used = encoding.columns_of(self.encoding)
         unlabelled = [name for name in self.columns if name != self.target]
-        whole = list(self.columns) or [*used, self.target or "target"]
+        return encoding.by_position(table, [self.trained_columns(), unlabelled, used], self.report)
+
+    def trained_columns(self) -> list[str]:
+        """The columns of the training data in their order, with the target."""
+        whole = list(self.columns) or [*encoding.columns_of(self.encoding), self.target or "target"]
         if not self.columns and all(map(str.isdecimal, whole)):  # format 2 doesn't list the columns
-            whole = [str(at) for at in range(max(map(int, whole)) + 1)]
-        return encoding.by_position(table, [whole, unlabelled, used], self.report)
+            return [str(at) for at in range(max(map(int, whole)) + 1)]
+        return whole
 
     def of_table(self, table: Table) -> Values:
         if self.encoding:

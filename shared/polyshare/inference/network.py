@@ -16,7 +16,7 @@ from polyshare.data.report import Refused, Report
 from polyshare.data.table import Table
 from polyshare.inference.answers import Batch, joined
 from polyshare.inference.files import Given
-from polyshare.inference.session import Session
+from polyshare.inference.session import RunFailed, Session
 from polyshare.inference.tensors import Tensor, describe, first_misfit, fitted
 
 BATCH_CELLS = 2**19  # input values of one run: more would need memory, and be no faster
@@ -86,7 +86,7 @@ class Network:
         if (row := first_nan(outputs.values())) is not None:
             place = table.where(row) if table is not None and row < len(table) else f"row {row + 1}"
             cause = f": {gap} is missing or infinite" if (gap := _gap(parts, feed, row)) else ""
-            raise Refused(f"the model answers {place} with NaN{cause}")
+            raise RunFailed(f"the model answers {place} with NaN{cause}")
         return Batch(outputs, seconds, table=table)
 
     def run(self, feed: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
@@ -96,8 +96,8 @@ class Network:
             return joined([self.run({name: one[at : at + 1] for name, one in feed.items()}) for at in range(count)])
         try:
             found = self._session.run(self._names, feed)
-        except Refused as error:
-            raise Refused(f"{error}; {describe(self.inputs.values())}") from error
+        except RunFailed as error:
+            raise RunFailed(f"{error}; {describe(self.inputs.values())}") from error
         outputs = dict(zip(self._names, map(_as_array, found), strict=True))
         if len(found) == 1 and self._adds_label([one.shape for one in outputs.values()]):
             outputs["label"] = self._classes[found[0].argmax(1)]

@@ -100,6 +100,16 @@ class Predictor:
         samples = media.stream(files, self._pretrained.preprocessor, report, parameters, originals=originals)
         return self._pretrained.answer(samples, report, by_token=by_token)
 
+    def stream_table(self, table: Table, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer a table that has been read, batch by batch."""
+        if self._pretrained is None:
+            return self._network.of_table(table, self._network.reader(report, parameters))
+        return self._pretrained.answer(media.of_table(table, self._pretrained.preprocessor, report, parameters), report)
+
+    def reader(self, report: Report, parameters: Mapping[str, str]) -> Reader:
+        """The reader of files for this model, with the options of its training."""
+        return self._network.reader(report, parameters)
+
     def trial(self) -> Answers:
         """Answer one made-up input, to see that the model runs."""
         if self._pretrained is not None:
@@ -143,7 +153,7 @@ class Predictor:
         if isinstance(data, os.PathLike):
             return self.stream([Given.at(Path(data))], report, parameters)
         if (table := objects.frame(data, report)) is not None:
-            return self._of_table(table, report, parameters)
+            return self.stream_table(table, report, parameters)
         if objects.is_pandas(data, "Series") and self.columns and all(name in data.index for name in self.columns):
             data = data.to_dict()  # a row of a frame
         if isinstance(data, Mapping):
@@ -159,16 +169,11 @@ class Predictor:
             return self._of_media(data, report, parameters)
         return self._of_sequence(data, report, parameters)
 
-    def _of_table(self, table: Table, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
-        if self._pretrained is None:
-            return self._network.of_table(table, self._network.reader(report, parameters))
-        return self._pretrained.answer(media.of_table(table, self._pretrained.preprocessor, report, parameters), report)
-
     def _of_fields(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
         """Answer a dict, or a list of them."""
         if (arrays := objects.arrays(data, self.inputs, self.columns)) is not None:
             return self._of_arrays(arrays)
-        return self._of_table(objects.table(data, report), report, parameters)
+        return self.stream_table(objects.table(data, report), report, parameters)
 
     def _of_arrays(self, arrays: dict[str, np.ndarray]) -> Iterator[Batch]:
         yield self._network.answer([("the array", Values(arrays))])
@@ -186,14 +191,14 @@ class Predictor:
         is_flat = not objects.is_sequence(first)
         if self._pretrained is not None and isinstance(first if is_flat else next(iter(first), None), str):
             table = objects.headerless([[text] for text in data] if is_flat else list(data), report)
-            return self._of_table(table, report, {"text": ",".join(table.columns), **parameters})
+            return self.stream_table(table, report, {"text": ",".join(table.columns), **parameters})
         if (array := self._only_input(data)) is not None:
             return self._of_arrays({self.inputs[0].name: array})
         if not self.columns:
             raise Refused(f"pass a dict with an array for each input of the model: {describe(self.inputs)}")
         if is_flat and len(self.columns) == 1:
-            return self._of_table(objects.table(dict.fromkeys(self.columns, data), report), report, parameters)
-        return self._of_table(objects.headerless([data] if is_flat else data, report), report, parameters)
+            return self.stream_table(objects.table(dict.fromkeys(self.columns, data), report), report, parameters)
+        return self.stream_table(objects.headerless([data] if is_flat else data, report), report, parameters)
 
     def _only_input(self, data: Any) -> np.ndarray | None:
         """The data as the tensor of the only input; None if they can only be the cells of raw rows."""

@@ -26,6 +26,10 @@ _MAX_MESSAGE = 600
 _ERRORS, _FATAL = 3, 4  # levels of ONNX Runtime's log
 
 
+class RunFailed(Refused):
+    """The model got its inputs, and failed or answered NaN."""
+
+
 @dataclass(frozen=True)
 class Target:
     """An execution provider by ONNX Runtime's name, its options, and whether other nodes may run on the CPU."""
@@ -62,11 +66,11 @@ class Session:
         self._quiet.log_severity_level = _FATAL  # the error of a run is raised, so it needs no line in the log
 
     def run(self, names: Sequence[str], feed: Mapping[str, np.ndarray]) -> list[Any]:
-        """The outputs with these names. Raises Refused."""
+        """The outputs with these names. Raises RunFailed."""
         try:
             found: list[Any] = self.native.run(names, feed, self._quiet)
         except Exception as error:  # ONNX Runtime's own errors have no common class
-            raise Refused(f"the run failed: {_shorten(error)}") from error
+            raise RunFailed(f"the run failed: {_shorten(error)}") from error
         return found
 
     def _model(self) -> str | bytes:

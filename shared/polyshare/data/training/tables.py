@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -17,12 +16,11 @@ from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed, listed
-from polyshare.data.table import Table, key
-from polyshare.data.training import inference, vocabulary
+from polyshare.data.table import Table
+from polyshare.data.training import inference, target_column, vocabulary
 from polyshare.data.training.splitting import Chooser
 from polyshare.data.training.target import Target
 
-_TARGET_NAMES = ("target", "label", "labels", "class", "outcome")
 _MIN_SUMMED = 11  # values in a column, with their sum; fewer can add up by chance
 _SUM_TOLERANCE = 1e-6  # relative
 
@@ -69,7 +67,8 @@ class Tables:
         usable = [name for name in self.columns if name not in dropped]
         held_out = {split: self._read_held_out(files) for split, files in splits.items() if split != "train"}
 
-        name, self.reason = self._choose_target(first, usable, held_out.get("test", []), everything)
+        tests = held_out.get("test", [])
+        name, self.reason = target_column.choose(first, usable, tests, everything, self.options, report)
         self.target = Target.infer(training, name, self.options, report)
         if dropped:
             report.add("left out", f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
@@ -190,32 +189,6 @@ class Tables:
             table.need(name)
         return dropped
 
-    def _choose_target(
-        self, table: Table, usable: list[str], tests: list[Table], everything: Sequence[Source]
-    ) -> tuple[str, str]:
-        """The name of the target, and the reason for the report."""
-        if self.options.target is not None:
-            return table.need(self.options.target), "as the parameter says"
-        for source in everything:
-            if tests and (name := _submission_target(source, usable, tests[0])) is not None:
-                return name, f"as in {source.name}"
-        return self._likely_target(table, usable)
-
-    def _likely_target(self, table: Table, usable: list[str]) -> tuple[str, str]:
-        """The last column, unless it has free text."""
-        named = [name for name in usable if name not in table.unnamed] or usable
-        if not named:
-            raise Unreadable(f"the parameter drop leaves no column of {table.file}")
-        likely = [name for name in named if key(name) in _TARGET_NAMES]
-        if len(named) > 1 and vocabulary.is_free_text([table], named[-1], self.options):
-            if likely:
-                return likely[0], "by its name, since the last column has free text"
-            if len(named) == 2:
-                return named[0], "the only column beside the free text"
-        if likely and named[-1] not in likely:
-            self.report.warn(f"the target is the last column, not {likely[0]!r} (--param target={as_typed(likely[0])})")
-        return named[-1], "the last column"
-
     def _with_training_names(self, table: Table) -> Table:
         """Name the columns of a table by their position, if it or the training tables have no header."""
         unlabelled = [name for name in self.columns if name != self.target.name]
@@ -273,15 +246,3 @@ def _with_columns_of(main: Table, table: Table) -> Table:
         raise Unreadable(f"{table.file} has a further column {next(iter(further))[:80]!r}")
     columns = {name: table.columns[own] for name, own in zip(main.columns, own_names, strict=True)}
     return replace(table, columns=columns, unnamed=main.unnamed)
-
-
-def _submission_target(source: Source, usable: list[str], test: Table) -> str | None:
-    """If the file is Kaggle's sample submission: its only column that the training data have and `test` lacks."""
-    if not source.stem.endswith("submission"):
-        return None
-    with suppress(Unreadable):
-        submission = formats.read(source, Options(), Report(), most=10)
-        names = [name for name in usable if submission.find(name) and not test.find(name)]
-        if len(names) == 1:
-            return names[0]
-    return None

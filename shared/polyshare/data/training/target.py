@@ -35,8 +35,7 @@ class Target:
     @classmethod
     def infer(cls, tables: Sequence[Table], name: str, options: Options, report: Report) -> Target:
         columns = [numbers.read(table, name, options) for table in tables]
-        is_numeric = inference.is_numeric(tables, name, columns, options, report)
-        if is_numeric and not _are_names(tables, name, columns, options):
+        if are_numbers(tables, name, columns, options, report):
             if all(np.isnan(one.values).all() for one in columns):
                 raise Unreadable(f"the target {name!r} of {tables[0].file} has no values: {_ADVICE}")
             return cls(name, None, next((one.unit for one in columns if one.unit), ""))
@@ -70,6 +69,14 @@ class Target:
             advice = "" if self.classes is None else ". If a word such as NA is a class, use --param missing="
             report.warn(f"{len(rows) / len(table):.0%} of the rows of {table.file} have no {name!r}{advice}")
         return table.without(rows), labels[~missing]
+
+
+def are_numbers(
+    tables: Sequence[Table], name: str, columns: Sequence[numbers.Numbers], options: Options, report: Report
+) -> bool:
+    """Whether the labels are numbers, and not the names of classes."""
+    is_numeric = inference.is_numeric(tables, name, columns, options, report)
+    return is_numeric and not _are_names(tables, name, columns, options)
 
 
 def has_classes(labels: np.ndarray) -> bool:

@@ -18,7 +18,7 @@ from polyshare.inference.files import Given, require
 from polyshare.inference.pretrained import decoding, media, synthetic
 from polyshare.inference.pretrained.batches import alike, stacked
 from polyshare.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
-from polyshare.inference.session import Session
+from polyshare.inference.session import RunFailed, Session
 from polyshare.inference.tensors import Tensor
 
 _TEXTS, _FILES = 4096, 32  # read at once
@@ -101,8 +101,8 @@ class Pretrained:
             begun = time.perf_counter()
             try:
                 found = self._session.run(names, stacked([rows[at] for at in group]))
-            except Refused as error:
-                raise Refused(f"{samples[group[0]].name}: {error}") from error
+            except RunFailed as error:
+                raise RunFailed(f"{samples[group[0]].name}: {error}") from error
             seconds += time.perf_counter() - begun
             for at, arrays in zip(group, zip(*found, strict=True), strict=True):
                 outputs = dict(zip(names, arrays, strict=True))
@@ -128,7 +128,7 @@ class Pretrained:
     def _result(self, sample: media.Sample, inputs: Row, outputs: Row, *, by_token: bool) -> Row:
         """The decoded answer to a sample, and its raw outputs."""
         if any(np.isnan(array).any() for array in outputs.values()):
-            raise Refused(f"the model answers {sample.name} with NaN")
+            raise RunFailed(f"the model answers {sample.name} with NaN")
         with self._lock:
             result = decoding.decoded(self.preprocessor, self._rules["classes"], sample, inputs, outputs)
         if by_token or not (result and self._is_by_token):

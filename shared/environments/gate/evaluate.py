@@ -1,0 +1,38 @@
+"""Scores a translation on a dataset: `evaluate.py --model FOLDER --data FOLDER --options FILE --out FOLDER`
+
+The options are the fields of polyshare.inference.evaluation.request.Request. Writes evaluation.json. If the evaluation
+is refused, the problem and its message go to failure.json, with exit code 1.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import sys
+from pathlib import Path
+
+from polyshare.inference.evaluation.evaluating import evaluate
+from polyshare.inference.evaluation.failure import Failure
+from polyshare.inference.evaluation.request import Request
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    for name in ("model", "data", "options", "out"):
+        parser.add_argument(f"--{name}", required=True, type=Path)
+    args = parser.parse_args()
+    try:
+        found = evaluate(args.model, args.data, Request.of(json.loads(args.options.read_bytes())))
+    except Failure as failure:
+        _write(args.out / "failure.json", {"problem": failure.problem, "message": str(failure)})
+        sys.exit(1)
+    _write(args.out / "evaluation.json", found)
+
+
+def _write(path: Path, document: object) -> None:
+    text = json.dumps(document, ensure_ascii=False, allow_nan=False)
+    path.write_bytes(text.encode(errors="replace"))  # names in JSON files can have lone surrogates
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,27 @@
+"""What an evaluation needs of each kind of data."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+import numpy as np
+
+from polyshare.data.table import Cells
+from polyshare.inference.evaluation.labels import Labels
+
+SPLITS = ("test", "validation", "train")  # the first of these that has labels is scored
+
+Outputs = dict[str, np.ndarray]
+Piece = tuple[int, list[Outputs]]  # a number of rows, and the outputs of their batches
+
+
+@dataclass(frozen=True)
+class Rows:
+    """The labelled rows of a dataset. `answer` runs the model on them, in the order of the labels."""
+
+    labels: Labels
+    answer: Callable[[], Iterator[Piece]]
+    files: list[str]
+    target: str = ""  # the column of the labels
+    groups: Cells | None = None  # the cells of the column `by`

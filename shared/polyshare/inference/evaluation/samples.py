@@ -1,0 +1,126 @@
+"""Data that are not tables: .npz files with X and y, and files of one sample each in the folder of their class."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from polyshare.data import layout
+from polyshare.data.files import formats
+from polyshare.data.files.sources import Source
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.training import samples
+from polyshare.inference.evaluation import labels
+from polyshare.inference.evaluation.classes import FOLDERS
+from polyshare.inference.evaluation.failure import Failure, reported_as
+from polyshare.inference.evaluation.labels import Labels
+from polyshare.inference.evaluation.rows import Piece, Rows
+from polyshare.inference.files import Given
+from polyshare.inference.network import BATCH_CELLS
+from polyshare.inference.predictor import Predictor
+from polyshare.inference.pretrained.media import SUFFIXES
+from polyshare.inference.tensors import describe
+
+_FILES = 256  # in one piece
+_EVERY_NAME = Options(missing=("\0",))  # a folder named NA is a class
+
+
+def of_folders(files: Sequence[Source], predictor: Predictor, report: Report) -> Rows:
+    """Images, sounds or arrays, whose labels are the names of their folders. Raises Failure or Unreadable."""
+    usable = [one for one in files if _is_intact(one, report)]
+    if not usable:
+        raise Failure("data", f"none of the images can be read, such as {files[0].name}: use JPEG or PNG files")
+    # In the order of their names, a batch would show the model which samples have the same class.
+    shuffled = [usable[at] for at in np.random.default_rng(0).permutation(len(usable))]
+    names = [unicodedata.normalize("NFC", one.folders[-1]).encode(errors="replace").decode() for one in shuffled]
+    found = Labels.read([labels.table_of("the folders", names)], FOLDERS, _EVERY_NAME, report, set(names))
+    labelled = [one for one, has_label in zip(shuffled, found.is_present, strict=True) if has_label]
+    return Rows(found, lambda: _answer_files(labelled, predictor, report), [one.name for one in files])
+
+
+def of_arrays(files: Sequence[Source], predictor: Predictor, report: Report) -> Rows:
+    """The rows of .npz files. Raises Failure or Unreadable."""
+    tables = [labels.table_of(source.name, _x_and_y(source)[1]) for source in files]
+    found = Labels.read(tables, "y", Options(), report)
+    masks = np.split(found.is_present, np.cumsum([len(table) for table in tables])[:-1])
+
+    def answer() -> Iterator[Piece]:
+        for source, is_present in zip(files, masks, strict=True):
+            yield from _answer_array(source, _x_and_y(source)[0][is_present], predictor, report)
+
+    return Rows(found, answer, [one.name for one in files])
+
+
+def _is_intact(source: Source, report: Report) -> bool:
+    """As in a training, a damaged image is left out with a warning."""
+    if source.suffix not in SUFFIXES["image"]:
+        return True
+    from polyshare.data.files import images  # late: only the models of images need Pillow
+
+    try:
+        images.read(source, None)
+    except Unreadable as error:
+        report.warn(f"an image is left out: {error}")
+        return False
+    return True
+
+
+def _answer_files(files: Sequence[Source], predictor: Predictor, report: Report) -> Iterator[Piece]:
+    for start in range(0, len(files), _FILES):
+        some = files[start : start + _FILES]
+        if some[0].suffix in (*layout.ARRAYS, ".csv"):
+            yield from _answer_array(some[0], _stacked(some, report), predictor, report)
+        else:
+            yield len(some), [batch.outputs for batch in predictor.stream([Given("the data", some)], report, {})]
+
+
+def _stacked(files: Sequence[Source], report: Report) -> np.ndarray:
+    """Files of one sample each, as the rows of one array."""
+    with reported_as("data"):
+        rows = [x for _, x, _ in samples.read(files, Options(), report)]
+    for source, row in zip(files, rows, strict=True):
+        if row.size != rows[0].size:
+            raise Failure(
+                "data", f"{source.name} has {row.size} numbers and {files[0].name} {rows[0].size}: correct it"
+            )
+    return np.concatenate(rows)
+
+
+def _x_and_y(source: Source) -> tuple[np.ndarray, np.ndarray]:
+    arrays = formats.arrays(source)
+    if "y" not in arrays:
+        raise Failure("labels", f"{source.name} has {listed(arrays)}: save the labels as y")
+    if "X" not in arrays:
+        raise Failure("inputs", f"{source.name} has {listed(arrays)}: save the model's input as X")
+    x, y = np.atleast_1d(arrays["X"], arrays["y"])
+    if len(x) != y.size or not len(x):
+        raise Failure("labels", f"{source.name}: X has {len(x)} rows and y {y.size} labels; each row needs one label")
+    return x, y.ravel().astype(np.float64 if y.dtype.kind in "fiu" else str)
+
+
+def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: Report) -> Iterator[Piece]:
+    if not len(x):
+        return
+    if x.ndim == 1:
+        x = x[:, np.newaxis]
+    _check_shape(source, x, predictor)
+    size = max(1, BATCH_CELLS // max(1, x[0].size))
+    for start in range(0, len(x), size):
+        rows = x[start : start + size]
+        answers = predictor.predict(rows)
+        for line in answers.notices:
+            report.add(*line.split(": ", 1))
+        yield len(rows), [answers.outputs]
+
+
+def _check_shape(source: Source, x: np.ndarray, predictor: Predictor) -> None:
+    """Refuse an array of other sizes here, because ONNX Runtime would report it as a failure of the model."""
+    wanted = predictor.inputs[0].shape
+    if predictor.columns or len(wanted) != x.ndim:
+        return
+    if any(size not in (None, own) for size, own in zip(wanted[1:], x.shape[1:], strict=True)):
+        takes = describe(predictor.inputs)
+        raise Failure("inputs", f"{source.name} has rows of {list(x.shape[1:])}, which don't fit the model: {takes}")

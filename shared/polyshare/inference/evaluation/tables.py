@@ -1,0 +1,224 @@
+"""Tables with a column of labels. The predictor gets them without that column."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+import numpy as np
+import pyarrow as pa
+
+from polyshare.data import encoding, layout
+from polyshare.data.files import parts
+from polyshare.data.files.header import Expected
+from polyshare.data.files.sources import Source
+from polyshare.data.options import Options
+from polyshare.data.report import Report, Unreadable, as_typed, listed
+from polyshare.data.table import Cells, Table, key, texts
+from polyshare.data.training import target_column
+from polyshare.inference.evaluation.failure import Failure, reported_as
+from polyshare.inference.evaluation.labels import Labels
+from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.rows import SPLITS, Piece, Rows
+from polyshare.inference.predictor import Predictor
+
+
+@dataclass(frozen=True)
+class _File:
+    """A file that has labels, after the first pass."""
+
+    source: Source
+    labels: Table  # only their column
+    groups: list[Cells]  # of each part
+
+
+class Tables:
+    """Reads the tables of a dataset for one model. All methods raise Failure or Unreadable."""
+
+    def __init__(self, predictor: Predictor, request: Request, report: Report) -> None:
+        self._predictor, self._request, self._report = predictor, request, report
+        self._model = predictor.reader(Report(), request.reading)
+        self._options = Options.of(request.reading) if request.blind else self._model.options
+        self._target = self._options.target
+        self._trained: list[str] = []  # the columns of the training data, if they locate the target
+        if not request.blind and self._model.encoding:
+            self._trained = self._model.trained_columns()
+        self._is_model_target = self._target is None and not request.blind and self._model.target is not None
+        if self._is_model_target:
+            self._target = self._model.target
+        self._expected = self._expected_header()
+        self._first: Table | None = None  # the beginning of the first file that has labels
+        self._unlabelled: list[Table] = []
+
+    def read(self, splits: layout.Splits, everything: Sequence[Source]) -> Rows:
+        """The rows of the first of SPLITS that has labels."""
+        if self._target is None:
+            self._target = self._guess(splits, everything)
+        files = next(filter(None, (self._labelled(splits[split]) for split in SPLITS if split in splits)), None)
+        if files is None:
+            raise self._no_labels()
+        for table in self._unlabelled:
+            self._report.warn(f"{table.file} has no column {self._target!r}, so its rows are not scored")
+        (name,) = files[0].labels.columns
+        classes = [] if self._request.blind else list(map(str, self._predictor.classes))
+        tables = [file.labels.renamed([name]) for file in files]
+        labels = Labels.read(tables, f"column {name!r}", self._options, self._report, classes)
+        groups = None
+        if self._request.by is not None:
+            groups = _joined([cells for file in files for cells in file.groups]).filter(labels.is_present)
+        names = [file.source.name for file in files]
+        return Rows(labels, lambda: self._answer(files, labels.is_present), names, name, groups)
+
+    def _expected_header(self) -> Expected:
+        if self._trained:
+            return replace(self._model.expected(), texts=False)
+        if self._target and not self._target.isdecimal():
+            return Expected(names=[self._target])
+        return Expected()
+
+    def _parts(self, source: Source, report: Report) -> Iterator[Table]:
+        return parts.read(source, self._options, report, self._expected)
+
+    def _guess(self, splits: layout.Splits, everything: Sequence[Source]) -> str:
+        """The column that the trainers would choose."""
+        sources = splits.get("train") or next(iter(splits.values()))
+        table = next(self._parts(min(sources, key=layout.rank), Report()))
+        tests = [next(self._parts(source, Report())) for source in splits.get("test", [])[:1]]
+        dropped = set(map(table.need, self._options.drop))
+        usable = [name for name in table.columns if name not in dropped]
+        name, reason = target_column.choose(table, usable, tests, everything, self._options, self._report)
+        self._report.warn(f"the labels are taken from column {name!r}, {reason} (--param target={as_typed(name)})")
+        return name
+
+    def _labelled(self, sources: Sequence[Source]) -> list[_File]:
+        """Read the files. Those of a less likely format are optional: beside CSV files, a .txt file can be anything."""
+        found = []
+        best_rank = min(map(layout.rank, sources))
+        for source in sorted(sources, key=layout.rank):
+            is_required = layout.rank(source) == best_rank
+            try:
+                file = self._first_pass(source, is_required=is_required)
+            except Unreadable as error:
+                if is_required:
+                    raise
+                self._report.warn(f"a file is not used: {error}")
+            else:
+                found += [file] if file else []
+        return found
+
+    def _first_pass(self, source: Source, *, is_required: bool) -> _File | None:
+        """The labels and the groups of a file; None if it has no labels."""
+        notes = Report()  # kept only if the file is used
+        labels: list[Table] = []
+        groups: list[Cells] = []
+        for part in self._parts(source, notes):
+            table, name = self._located(part, notes)
+            if name is None and labels:
+                raise Unreadable(f"the rows from {table.where(0)} on have no column {self._target!r}: add it")
+            if name is None:
+                self._unlabelled += [table.head(0)] if is_required else []
+                return None
+            if self._first is None:
+                self._first = table.head(0)
+            if not is_required and not labels and len(table.columns) != len(self._first.columns):
+                raise Unreadable(f"{table.file} has other columns than {self._first.file}")
+            self._check_inputs(table, name)
+            labels.append(replace(table, columns={name: table.columns[name]}, originals={}, habits=None))
+            if self._request.by is not None:
+                groups.append(texts(table.columns[table.need(self._request.by, ". Choose one of them for --by")]))
+        self._report.lines |= notes.lines
+        return _File(source, _as_one(labels), groups)
+
+    def _located(self, table: Table, report: Report) -> tuple[Table, str | None]:
+        """The table, with names if it has none and they are known, and its column of labels."""
+        target = self._target or ""
+        if table.has_header and (name := table.find(target)):
+            return table, name
+        orders = [self._trained]
+        if self._first is not None and not table.has_header:
+            orders.insert(0, list(self._first.columns))
+        for names in orders:
+            keys = list(map(key, names))
+            if key(target) not in keys:
+                continue
+            with suppress(Unreadable):  # it has another width
+                named = encoding.by_position(table, [names], report)
+                if named is not table and table.has_header:  # the training data had no header
+                    return table, list(table.columns)[keys.index(key(target))]
+                if named is not table:
+                    has_names = names is self._trained or (self._first is not None and self._first.has_header)
+                    return replace(named, has_header=has_names), named.find(target)
+        if self._is_model_target and self._trained:  # in a table of another width, its position means nothing
+            return table, None
+        return table, table.find(target)
+
+    def _check_inputs(self, table: Table, label: str) -> None:
+        if table.has_header and label in map(table.find, self._wanted_columns()):
+            raise Failure(
+                "inputs",
+                f"the model takes column {label!r} as an input, but that column has the labels. If it is a feature, "
+                "name the column of the labels with --param target=COLUMN",
+            )
+
+    def _wanted_columns(self) -> list[str]:
+        """The columns that the model takes by name."""
+        stated = self._request.parameters.get("text")
+        return [*self._predictor.columns, *(stated.split(",") if stated else [])]
+
+    def _no_labels(self) -> Failure:
+        if not self._unlabelled:
+            return Failure("labels", f"no table has a column {self._target!r}: name one with --param target=COLUMN")
+        table = self._unlabelled[0]
+        purpose = ", which the model was trained to predict" if self._is_model_target else ""
+        return Failure(
+            "labels",
+            f"{table.file} has no column {self._target!r}{purpose}; it has {listed(table.columns, 20)}. "
+            "Name the column of the labels with --param target=COLUMN",
+        )
+
+    def _answer(self, files: Sequence[_File], is_present: np.ndarray) -> Iterator[Piece]:
+        """The second pass."""
+        start = 0
+        for file in files:
+            for part in self._parts(file.source, Report()):
+                unlabelled = np.flatnonzero(~is_present[start : start + len(part)])
+                start += len(part)
+                if len(unlabelled) == len(part):
+                    continue
+                with reported_as("data"):
+                    features = self._features(part).without(unlabelled)
+                batches = self._predictor.stream_table(features, self._report, self._request.parameters)
+                yield len(features), [batch.outputs for batch in batches]
+
+    def _features(self, part: Table) -> Table:
+        """The table without its labels, its dropped columns, and a column of groups that is no input."""
+        table, label = self._located(part, Report())
+        removed = {label, *map(table.need, Options.of(self._request.reading).drop)}
+        columns = {name: cells for name, cells in table.columns.items() if name not in removed}
+        group = None if self._request.by is None else table.find(self._request.by)
+        is_input = group in map(table.find, self._wanted_columns()) and table.has_header
+        if group in columns and not is_input and self._has_surplus(columns.keys() - table.unnamed):
+            del columns[group]
+        if not columns:
+            raise Failure("inputs", f"{table.file} has only the column of the labels: add the model's inputs")
+        return replace(table, columns=columns, originals={}, margin=0)
+
+    def _has_surplus(self, columns: set[str]) -> bool:
+        """Whether these are more columns than the model takes by position."""
+        if self._model.encoding:
+            return len(columns) > len(self._model.trained_columns()) - 1
+        return len(columns) > sum(one.width or 1 for one in self._predictor.inputs)
+
+
+def _as_one(tables: Sequence[Table]) -> Table:
+    """The parts of a table of one column, joined."""
+    (name,) = tables[0].columns
+    cells = _joined([column for table in tables for column in table.columns.values()])
+    return replace(tables[0], columns={name: cells}, lines=np.concatenate([table.lines for table in tables]))
+
+
+def _joined(columns: Sequence[Cells]) -> Cells:
+    if len({cells.type for cells in columns}) > 1:
+        columns = list(map(texts, columns))
+    return pa.chunked_array([chunk for cells in columns for chunk in cells.chunks], columns[0].type)
