@@ -34,6 +34,7 @@ BENCHES = (
     "translation",
     "pretrained",
     "predict",
+    "evaluate",
     "tables",
     "jobs",
     "serve",

@@ -17,7 +17,7 @@ import pandas as pd
 
 from polyshare.hardware.run import read_certificate
 from polyshare.inference import Predictor
-from polyshare.translation.pipeline import Options
+from polyshare.translation.pipeline import Options, Translated
 from tests.bench.measure import Row, row
 from tests.support.translation import workshop
 
@@ -46,14 +46,19 @@ def run() -> list[Row]:
         return [one for name in MODELS for one in _rows(name, Path(folder, name))]
 
 
-def _rows(name: str, folder: Path) -> list[Row]:
-    frame = _frame()
+def translated(name: str, frame: pd.DataFrame, folder: Path) -> tuple[Translated, float]:
+    """The translation of a model of the frame's first rows, and the seconds of the native model for one row."""
     for part in ("model", "test"):
         (folder / part).mkdir(parents=True)
     frame[:2000].to_csv(folder / "test" / "rows.csv", index=False)
     program = _TRAIN.format(estimator=MODELS[name], rounds=ROUNDS)
     native = float(workshop.run("uv:translator-sklearn", "-c", program, str(folder)))
-    made = workshop.Workshop(folder / "work").translate(folder, Options(example=True))
+    return workshop.Workshop(folder / "work").translate(folder, Options(example=True)), native
+
+
+def _rows(name: str, folder: Path) -> list[Row]:
+    frame = parcels()
+    made, native = translated(name, frame, folder)
     predictor = Predictor(made.model, read_certificate(made.certificate).rules(), threads=1)
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = 1
@@ -72,7 +77,7 @@ def _rows(name: str, folder: Path) -> list[Row]:
     ]
 
 
-def _frame() -> pd.DataFrame:
+def parcels() -> pd.DataFrame:
     chance = np.random.default_rng(0)
     numbers = {name: chance.exponential(size=ROWS).round(2) for name in ("weight", "length", "width", "price", "km")}
     towns, carriers = [f"town {at}" for at in range(20)], ["air", "rail", "road", "sea"]
