@@ -25,6 +25,7 @@ from polyshare.sandbox.run import Wheel, ignore_log
 LOCK = "requirements.txt"
 WHEELS = "wheels.json"  # written last: a folder that has it is complete
 PACKAGES = ".packages"  # uv's cache. Environments link to its files; no other program does, so nothing changes them
+_SITE_PACKAGES = "venv/lib/python*/site-packages"
 _TIMEOUT = 1800  # seconds
 _MIN_FREE_BYTES = 64 * 1024**2  # on a full disk CPython truncates bytecode silently
 
@@ -58,9 +59,8 @@ def _install(source: Path, home: Path, progress: Callable[[str], None]) -> None:
         sync += ["--cache-dir", str(home.parent / PACKAGES)]
         python = building / "venv" / "bin" / "python"
         _uv([*sync, "--python", str(python), str(source / LOCK)], progress)
-        packages = next((building / "venv" / "lib").glob("python*")) / "site-packages"
-        _compile(python, packages, home.parent)
-        wheels = _wheels(packages)
+        write_bytecode(building)
+        wheels = _wheels(_site_packages(building))
         (building / WHEELS).write_text(json.dumps(wheels))
         make_readable(building)
         if shutil.disk_usage(building).free < _MIN_FREE_BYTES:
@@ -72,21 +72,30 @@ def _install(source: Path, home: Path, progress: Callable[[str], None]) -> None:
         raise
 
 
-def _compile(python: Path, packages: Path, cache: Path) -> None:
-    """Write the packages' bytecode, which jobs can't. Without their tests, that is half of the work and of the disk."""
-    homes = [wheels.parent for wheels in cache.glob(f"[!.]*/{WHEELS}")]
-    others = [other for home in homes for other in home.glob("venv/lib/python*/site-packages")]
+def write_bytecode(home: Path) -> None:
+    """Compile the packages and programs of an environment in the cache, which jobs can't.
+
+    The packages' tests are left out: they are half of the work and of the disk.
+    """
+    python, packages = home / "venv" / "bin" / "python", _site_packages(home)
+    homes = [wheels.parent for wheels in home.parent.glob(f"[!.]*/{WHEELS}")]
+    others = [other for one in homes for other in one.glob(_SITE_PACKAGES)]
     sources = [path.relative_to(packages) for path in packages.rglob("*.py")]
     missing = [
         os.fsencode(packages / source)
         for source in sources
         if "tests" not in source.parts[1:] and not _link_bytecode(source, packages, others)
     ]
+    missing += [os.fsencode(program) for program in (home / "programs").rglob("*.py")]
     command = [str(python), "-I", "-m", "compileall", "-qq", "--invalidation-mode", "unchecked-hash", "-i", "-"]
     cores = len(os.sched_getaffinity(0))
     with ThreadPoolExecutor(cores) as pool:  # compileall's own workers take only folders
         shares = [b"\n".join(missing[first::cores]) for first in range(min(cores, len(missing)))]
         list(pool.map(lambda share: subprocess.run(command, input=share, check=False), shares))
+
+
+def _site_packages(home: Path) -> Path:
+    return next(home.glob(_SITE_PACKAGES))
 
 
 def _link_bytecode(source: Path, packages: Path, others: list[Path]) -> bool:

@@ -209,6 +209,15 @@ def test_environments_share_the_bytecode_of_equal_wheels(tmp_path, monkeypatch):
     assert install("again", "1").stat().st_nlink == 1
 
 
+def test_programs_are_compiled(tmp_path):
+    source, home = tmp_path / "source", tmp_path / "home"
+    (source / "polyshare").mkdir(parents=True)
+    (source / "requirements.txt").write_text("")
+    (source / "polyshare/tables.py").write_text("")
+    installer.install(source, home, ignore_log)
+    assert list(home.glob("programs/polyshare/__pycache__/tables.*.pyc"))
+
+
 def test_environment_is_discarded_if_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Truncated bytecode would otherwise go unnoticed until a job fails."""
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4096))
