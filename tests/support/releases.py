@@ -15,7 +15,7 @@ RELEASES = {  # the commit that released each format
     2: "2ee372d9c5afbdbc438b8173f1ac55e6842118b3",
     3: "c5caf86dd05f0145030c786c488ce53ab679faa2",
 }
-_REPAIRS = {
+_SANDBOX_REPAIRS = {
     # At nice 19, jobs starve beside other tests.
     '_OUTSIDE, "19",': '_OUTSIDE, "0",',
     # conda's Python lacks this function.
@@ -24,6 +24,20 @@ _REPAIRS = {
     "folder.mkdir(mode=0o700)": "folder.mkdir(); folder.chmod(0o711)",
     "for mount in ordered:\n": "for mount in ordered:\n            for one in Path(mount.inside).parents[-2::-1]:"
     ' yield from ("--perms", "0755", "--dir", str(one))\n',
+}
+# Formats 1 and 2 compile all packages anew for each environment. This checkout links the bytecode that others have.
+_WRITE_BYTECODE = (
+    'subprocess.run([sys.executable, "-I", "-c", "import pathlib, sys; from polyshare.sandbox import installer;'
+    ' installer.write_bytecode(pathlib.Path(sys.argv[1]))", building], check=True)'
+)
+_CHANGES = {  # by file; each release has only some of these files and texts
+    "**/bubblewrap.py": _SANDBOX_REPAIRS,
+    "jobs/environment.py": {
+        '"--link-mode", "copy"': '"--link-mode", "hardlink", "--cache-dir", str(home.parent / ".packages")',
+        '"--compile-bytecode", ': "",
+        "wheels = _wheels(next(": f"{_WRITE_BYTECODE}; wheels = _wheels(next(",
+    },
+    "sandbox/installer.py": {"_compile(python, packages)": _WRITE_BYTECODE},
 }
 
 
@@ -37,7 +51,7 @@ def checkout(commit: str) -> Path:
             archive = _archive(commit)
             draft = Path(tempfile.mkdtemp(dir=folder.parent))
             subprocess.run(["tar", "-x", "-C", draft], input=archive, timeout=120, check=True)
-            _repair_sandbox(draft)
+            _change(draft)
             draft.rename(folder)
     return folder
 
@@ -48,13 +62,14 @@ def environ(commit: str) -> dict[str, str]:
     return {"PYTHONPATH": f"{folder / 'shared'}{os.pathsep}{folder}"}
 
 
-def _repair_sandbox(folder: Path) -> None:
-    """The only changes to a release. They concern how its jobs start, not what it stores or answers."""
-    for path in folder.glob("shared/polyshare/**/bubblewrap.py"):
-        text = path.read_text()
-        for old, new in _REPAIRS.items():
-            text = text.replace(old, new)
-        path.write_text(text)
+def _change(folder: Path) -> None:
+    """The only changes to a release. They concern the set-up of its jobs, not what it stores or answers."""
+    for pattern, replacements in _CHANGES.items():
+        for path in folder.glob(f"shared/polyshare/{pattern}"):
+            text = path.read_text()
+            for old, new in replacements.items():
+                text = text.replace(old, new)
+            path.write_text(text)
 
 
 def _archive(commit: str) -> bytes:
