@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
 
 PARTS = ("store", "chain", "functions", "runner")
+_PAUSE_FACTOR = 5  # of the time that a check takes
+_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0  # seconds
 
 
 class Machine:
@@ -165,10 +167,15 @@ def polyshare_command() -> str:
 
 
 def wait_until(true: Callable[[], object], seconds: float = 60.0, what: str = "it did not come true") -> None:
+    """A costly check, such as a command, is repeated less often: it would take the CPU from the work that it awaits."""
     deadline = time.monotonic() + seconds
-    while not true():
+    while True:
+        started = time.monotonic()
+        if true():
+            return
         assert time.monotonic() < deadline, f"{what} after {seconds:g} s"
-        time.sleep(0.05)
+        pause = _PAUSE_FACTOR * (time.monotonic() - started)
+        time.sleep(min(max(pause, _SHORTEST_PAUSE), _LONGEST_PAUSE))
 
 
 def s3(key: Any) -> S3Client:
