@@ -143,6 +143,7 @@ def test_running_stack_completes_the_erasure_and_loses_no_write(machine: Machine
     time.sleep(1)  # objects have their times in whole seconds
     kept.inbox.put_object(**newer, Body=b"newer")
     erased.erase()
+    time.sleep(15)  # the purge waits until the URLs have expired
     written = []
     with machine.client() as client:
 
@@ -151,7 +152,9 @@ def test_running_stack_completes_the_erasure_and_loses_no_write(machine: Machine
             written.append(client.add_dataset(machine.home / "new.bin").id)
             return erased.reached(PURGED)
 
-        wait_until(write, 180)
+        deadline = time.monotonic() + 180
+        while not write():  # without a pause, so that the purge interrupts a write
+            assert time.monotonic() < deadline, "the erased data was not purged"
         assert erased.found() == {}
         assert "saved/format-2" in (client.status(erased.ids[0]).stages[-1].detail or "")
         assert not erased.reached(ERASURE_COMPLETE)
@@ -163,10 +166,3 @@ def test_running_stack_completes_the_erasure_and_loses_no_write(machine: Machine
     kept.inbox.complete_multipart_upload(**unfinished, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
     assert kept.inbox.get_object(Bucket=kept.bucket, Key=unfinished["Key"])["Body"].read() == b"begun before"
     assert kept.inbox.get_object(**newer)["Body"].read() == b"newer"
-
-
-def test_down_works_with_a_damaged_database(machine: Machine) -> None:
-    machine.up()
-    machine.polyshare("down")
-    machine.layout.database.write_bytes(b"damaged" * 1000)
-    assert "erased data may remain" in machine.polyshare("down").stderr

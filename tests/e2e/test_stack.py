@@ -169,7 +169,7 @@ def test_a_lost_database_is_rebuilt(machine: Machine) -> None:
     assert assets(machine) == before
 
 
-def test_doctor_reports_a_corrupt_database(machine: Machine, tmp_path: Path) -> None:
+def test_doctor_and_down_report_a_corrupt_database(machine: Machine) -> None:
     machine.polyshare("down")
     database = machine.layout.database
     with sqlite3.connect(database) as connection:
@@ -179,6 +179,7 @@ def test_doctor_reports_a_corrupt_database(machine: Machine, tmp_path: Path) -> 
     try:
         database.write_bytes(whole[:100] + b"\xff" * (len(whole) - 100))
         assert "polyshare rebuild" in printed(machine, "doctor", expect=1)
+        assert "erased data may remain" in machine.polyshare("down").stderr
     finally:
         database.write_bytes(whole)
     machine.polyshare("doctor")

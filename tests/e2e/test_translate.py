@@ -21,10 +21,17 @@ sys.exit(polyshare.cli.main(sys.argv[2:]))
 """
 
 
-@pytest.fixture
-def dataset(stack: Machine, tmp_path: Path) -> str:
-    (tmp_path / "data.csv").write_text("a,b,kind\n" + "".join(f"{i},{i * i % 7},{i % 2}\n" for i in range(60)))
-    return str(stack.json("dataset", "add", str(tmp_path / "data.csv"))["id"])
+@pytest.fixture(scope="module")
+def dataset(stack: Machine, tmp_path_factory: pytest.TempPathFactory) -> str:
+    table = tmp_path_factory.mktemp("dataset") / "data.csv"
+    table.write_text("a,b,kind\n" + "".join(f"{i},{i * i % 7},{i % 2}\n" for i in range(60)))
+    return str(stack.json("dataset", "add", str(table))["id"])
+
+
+@pytest.fixture(scope="module")
+def quiet(stack: Machine, dataset: str) -> Any:
+    """The status of a model that was trained with --no-translate."""
+    return add(stack, dataset, "--no-translate")
 
 
 def add(stack: Machine, dataset: str, *more: str) -> Any:
@@ -34,8 +41,7 @@ def add(stack: Machine, dataset: str, *more: str) -> Any:
     return status
 
 
-def test_trained_model_is_translated_automatically_and_conforms(stack: Machine, dataset: str) -> None:
-    quiet = add(stack, dataset, "--no-translate")
+def test_trained_model_is_translated_automatically_and_conforms(stack: Machine, dataset: str, quiet: Any) -> None:
     loud = add(stack, dataset)
     wait_until(lambda: stack.json("status", loud["id"])["translation"], 30)
     by_itself = stack.json("status", loud["id"])["translation"]
@@ -75,9 +81,9 @@ def test_table_with_text_dates_and_gaps_is_learned_and_used_as_it_is(stack: Mach
     assert (header.split()[:3], first.split()[:4]) == (["LINE", "NAME", "LABEL"], ["2", "bird", "0", "a"])
 
 
-def test_imported_model_is_compared_on_the_users_example(stack: Machine, dataset: str, tmp_path: Path) -> None:
+def test_imported_model_is_compared_on_the_users_example(stack: Machine, quiet: Any, tmp_path: Path) -> None:
     folder = tmp_path / "fetched"
-    stack.polyshare("fetch", add(stack, dataset, "--no-translate")["id"], "-o", str(folder))
+    stack.polyshare("fetch", quiet["id"], "-o", str(folder))
     model = stack.json("model", "import", str(next(folder.rglob("*.skops"))))
     assert "has no translation to ONNX yet" in stack.polyshare("run", model["id"], expect=1).stderr
     alone = stack.json("translate", model["id"], "--wait")

@@ -9,16 +9,11 @@ import pytest
 from tests.simulation.bugs import BUGS, Bug
 from tests.simulation.history import play
 
-AT_ONCE = 10
-QUICK, ALL = 10, 40  # histories of `make test` and of `make test-slow`
+HISTORIES = 10  # `make test-simulation` plays 10,000
 
 
-@pytest.mark.parametrize(
-    "first",
-    [pytest.param(first, marks=() if first < QUICK else pytest.mark.slow) for first in range(0, ALL, AT_ONCE)],
-)
-def test_random_histories_keep_all_invariants(first: int) -> None:
-    outcomes = [play(seed) for seed in range(first, first + AT_ONCE)]
+def test_random_histories_keep_all_invariants() -> None:
+    outcomes = [play(seed) for seed in range(HISTORIES)]
     failed = {outcome.seed: outcome.problems[:3] for outcome in outcomes if outcome.problems}
     assert not failed, f"replay with python -m tests.simulation --seed S: {failed}"
 
