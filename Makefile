@@ -35,6 +35,10 @@ test: .make/dev  ## the quick tests, and the main job on a real stack: 4 to 9 mi
 test-slow: setup-dev  ## the tests that need servers, sandboxes or environments (TESTS=… selects some)
 	$(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 $(TESTS)
 
+# On a fresh clone, each worker of `make test` would compile the same modules at the same time.
+compile-tests: .make/dev
+	$(BIN)/pytest --collect-only >/dev/null || true  # the tests report the errors
+
 test-exhaustive: setup-dev  ## the tests that are too long or too large for CI (TESTS=… selects some)
 	$(BIN)/pytest -m exhaustive --timeout 3600 $(TESTS)
 
@@ -231,5 +235,5 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 
 -include contracts/contracts.mk
 .PHONY: help setup setup-dev demo demo-polyglot lint coverage bench generate onnxruntime images lock lock-environment test test-slow \
-  test-exhaustive test-translation test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
+  compile-tests test-exhaustive test-translation test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
   test-inboxes test-arm64 test-cluster test-platform test-upgrade test-images
