@@ -37,8 +37,12 @@ class Network:
         if self._adds_label([one.shape for one in session.outputs]):
             dtype = "string" if self._classes.dtype.kind == "U" else str(self._classes.dtype)
             self.outputs += (Tensor("label", dtype, (None,)),)
+        tensors = (*session.inputs, *session.outputs)
         # The sizes show whether the model answers each row for itself.
-        self._can_split = all(one.shape[:1] == (None,) for one in (*session.inputs, *session.outputs))
+        self._can_split = all(one.shape[:1] == (None,) for one in tensors)
+        # In int8 the rows of a batch share their scale, so each would change the others' answers.
+        is_int8 = rules.get("reduced") == "int8" and self._can_split
+        self._runs_single_rows = is_int8 or all(one.shape[:1] == (1,) for one in tensors)
 
     def reader(self, report: Report, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
         ranges = self._rules.get("ranges") or {}
@@ -91,8 +95,7 @@ class Network:
 
     def run(self, feed: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
         """The outputs for arrays that have the types and shapes of the inputs."""
-        if self._rules.get("reduced") == "int8" and self._can_split and (count := _common_length(feed)) > 1:
-            # The rows of a batch share their scale, so each would change the others' answers.
+        if self._runs_single_rows and (count := _common_length(feed)) > 1:
             return joined([self.run({name: one[at : at + 1] for name, one in feed.items()}) for at in range(count)])
         try:
             found = self._session.run(self._names, feed)
