@@ -8,13 +8,25 @@ def echo_model(path, **inputs):
     graph = _field(2, "echo")
     for name, (dtype, *sizes) in inputs.items():
         graph += _field(1, _field(1, name) + _field(2, f"{name}_out") + _field(4, "Identity"))
-        graph += _field(11, _value(name, dtype, sizes)) + _field(12, _value(f"{name}_out", dtype, sizes))
+        shape = (None, *sizes)
+        graph += _field(11, _value(name, dtype, shape)) + _field(12, _value(f"{name}_out", dtype, shape))
+    return _saved(path, graph)
+
+
+def operator_model(path, operator, takes, gives):
+    """One operator from X to Y, both float32 with these shapes."""
+    graph = _field(2, "one") + _field(1, _field(1, "X") + _field(2, "Y") + _field(4, operator))
+    graph += _field(11, _value("X", "float32", takes)) + _field(12, _value("Y", "float32", gives))
+    return _saved(path, graph)
+
+
+def _saved(path, graph):
     path.write_bytes(_field(1, 10) + _field(8, _field(2, 21)) + _field(7, graph))  # IR version, opset, graph
     return path
 
 
 def _value(name, dtype, sizes):
-    shape = b"".join(_field(1, _field(1, size) if size else b"") for size in (None, *sizes))
+    shape = b"".join(_field(1, _field(1, size) if size else b"") for size in sizes)
     return _field(1, name) + _field(2, _field(1, _field(1, _TYPES[dtype]) + _field(2, shape)))
 
 

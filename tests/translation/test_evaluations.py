@@ -1,9 +1,11 @@
-"""The scores of an evaluation equal scikit-learn's for its own model, on the published datasets that it bundles."""
+"""Evaluations of real translations, in the gate's environment."""
 
 import json
 
 import pytest
 
+from tests.support.parcels import write
+from tests.support.paths import TRANSLATION
 from tests.support.translation import workshop
 from tests.support.translation.evaluations import evaluated
 
@@ -44,10 +46,22 @@ for name in ("wine", "diabetes"):
 """
 
 
-def test_scores_equal_those_of_scikit_learn(tmp_path):
+def test_scores_equal_those_of_scikit_learn_on_its_published_datasets(tmp_path):
     workshop.run("uv:translator-sklearn", "-c", TRAIN, str(tmp_path))
     for folder in (tmp_path / "wine", tmp_path / "diabetes"):
         made = workshop.Workshop(folder / "work").translate(folder)
         scores = evaluated(made, folder / "data", folder / "out")["scores"]
         expected = json.loads((folder / "scores.json").read_bytes())
         assert {name: one["value"] for name, one in scores.items()} == pytest.approx(expected, rel=1e-9)
+
+
+def test_pretrained_classifier_of_texts_in_a_table_or_in_folders(tmp_path):
+    workshop.run("uv:gate", str(TRANSLATION / "repositories.py"), "sentiment", str(tmp_path))
+    made = workshop.Workshop(tmp_path / "work").translate(tmp_path)
+    forms = {
+        "table": {"a.csv": 'review,label\n"Good, good film",1\nbad,0\nunlabelled,\nbad bad,1\n'},
+        "folders": {"pos/1.txt": "Good,\ngood film", "neg/1.txt": "bad", "pos/2.txt": "bad bad"},
+    }
+    for name, files in forms.items():
+        found = evaluated(made, write(tmp_path / name, files), tmp_path / f"{name}-out")
+        assert found["counts"] == {"classes": ["NEGATIVE", "POSITIVE"], "confusion": [[1, 0], [1, 1]]}

@@ -12,7 +12,9 @@ from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from polyshare.translation import certificate
 from tests.support.job_platform import Platform
+from tests.support.parcels import write
 from tests.support.paths import CACHE
+from tests.support.translation.evaluations import evaluated
 from tests.support.translation.workshop import Workshop
 
 pytestmark = pytest.mark.exhaustive
@@ -56,6 +58,9 @@ def test_training_is_reproducible_and_the_model_translates(name, estimator, plat
         (model / file).write_bytes(data)
     made = Workshop(tmp_path / "w").translate(model.parent)
     assert certificate.decode(made.certificate.read_bytes()).verdict == "agrees"
+    folder = write(tmp_path / "data", {"t.csv": given["data"]})
+    for metric, found in evaluated(made, folder, tmp_path / "out")["scores"].items():
+        assert found["value"] == pytest.approx(first["metadata"][f"metric_{metric}"], rel=1e-4)
 
 
 @pytest.mark.parametrize("name", ["tensorflow", "torch"])

@@ -73,8 +73,8 @@ class Tally:
 
     @classmethod
     def of(cls, predicted: np.ndarray, true: np.ndarray) -> Tally:
-        classes, codes = np.unique(np.concatenate([true, predicted]), return_inverse=True)
-        pairs = codes.reshape(2, -1)
+        classes = np.union1d(true, predicted)
+        pairs = np.searchsorted(classes, np.stack([true, predicted]))
         labels, answers = pairs
         is_hit = labels == answers
         count = partial(np.bincount, minlength=len(classes))

@@ -19,7 +19,7 @@ from polyshare.inference import Predictor
 from polyshare.inference.evaluation.evaluating import evaluate
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.request import Request
-from tests.support.echo_model import echo_model
+from tests.support.echo_model import echo_model, operator_model
 from tests.support.parcels import HEADER, changed, from_german_excel, parcels, parquet, saved, text, write, xlsx, zipped
 from tests.support.paths import ROOT, VECTORS
 
@@ -27,6 +27,7 @@ STORED = VECTORS / "translation-format-2"
 RULES = read_certificate(STORED / "certificate.json").rules()
 ROWS = changed(parcels(60, 1), "late", lambda late: "no" if late == "yes" else "yes", only=range(0, 60, 10))
 SCORES, NUMBER = {"X": ("float32", 2)}, {"x": ("float64", 1)}
+FOUR_ROWS, TRANSPOSE = ("Identity", (4, 2), (4, 2)), ("Transpose", (None, 2), (2, None))
 
 
 def options(rules, by=None, least_rows=1, blind=False, **parameters):
@@ -35,16 +36,19 @@ def options(rules, by=None, least_rows=1, blind=False, **parameters):
 
 @pytest.fixture
 def run(tmp_path):
-    """Evaluate the stored model of parcels, or one that echoes its `inputs`."""
+    """Evaluate the stored model of parcels, one that echoes its `inputs`, or one of an `operator`."""
 
-    def run(files, /, inputs=None, rules=None, probability=False, **others):
+    def run(files, /, inputs=None, rules=None, probability=False, operator=None, **others):
         folder = tmp_path / str(len(list(tmp_path.iterdir())))
         data = write(folder / "data", files if isinstance(files, dict) else {"a.csv": files})
         if inputs is None:
             return evaluate(STORED, data, Request.of(options(RULES, **others)))
         outputs = [{"name": f"{name}_out", "role": "values", "probability": probability} for name in inputs]
         write(folder, {"certificate.json": json.dumps({"outputs": outputs})})
-        echo_model(folder / "model.onnx", **inputs)
+        if operator:
+            operator_model(folder / "model.onnx", *operator)
+        else:
+            echo_model(folder / "model.onnx", **inputs)
         return evaluate(folder, data, Request.of(options(rules or {}, **others)))
 
     return run
@@ -134,6 +138,7 @@ def test_regression_reads_decimal_commas_and_has_the_mean_as_its_baseline(run):
         ([False, True], ["false", "TRUE", "False", "true"], False),
         (["a", "A"], ["a", "A"], False),
         (["1.1", "1.10"], ["1.1", "1.10"], False),
+        (["tabby, tabby cat", "golden retriever"], ["Tabby", "golden_retriever"], False),
         (["EU", "NA"], ["EU", "NA"], False),
         ([False, True], ["0", "1"], True),
         ([0, 1], ["No", "yes"], True),
@@ -178,6 +183,21 @@ def test_unknown_labels_count_as_wrong(run):
 def test_model_without_known_classes_is_scored_by_its_answers(run):
     found = run("word,y\ncat,Cat\ndog,cat\ndog,dog\n", {"word": ("string", 1)}, target="y")
     assert found["counts"] == {"classes": ["cat", "dog"], "confusion": [[1, 1], [0, 1]]}
+
+
+def test_model_that_takes_one_row_at_a_time(run):
+    assert accuracy(run(answered([0, 1, 1, 1]), {}, operator=("Identity", (1, 2), (1, 2)))) == 0.75
+
+
+def test_scores_of_a_quantised_model_are_no_labels(run):
+    assert accuracy(run(answered([0, 1, 1, 1]), {"X": ("uint8", 2)})) == 0.75
+
+
+@pytest.mark.parametrize("header", [None, ["kind", "a", "b"]])
+def test_model_that_was_trained_without_a_header_finds_its_target_by_position(run, header):
+    rules = {"encoding": [{"column": "1"}, {"column": "2"}], "target": "0", "classes": [7, 8]}
+    assert accuracy(run(text([[7, 1, 0], [8, 0, 1], [8, 1, 0], [8, 0, 1]], header), SCORES, rules)) == 0.75
+    assert refusal(run, text([[1, 0], [0, 1]], None), SCORES, rules).startswith("labels: a.csv has no column '0'")
 
 
 def test_one_score_is_a_class_only_if_it_is_a_probability_or_the_task_says_so(run):
@@ -253,12 +273,16 @@ def test_images_in_the_folders_of_their_classes(run, classes):
         ({"a.pdf": b"%PDF"}, {}, "data: there are no data among a.pdf"),
         (text(ROWS), {"by": "site"}, "data: a.csv has no column 'site'"),
         (text(parcels(300)), {"by": "price"}, "data: column 'price' has 2"),
+        (text(ROWS), {"header": True, "blind": True}, "data: an evaluation scores all rows"),
+        (text(ROWS), {"target": "yes", "blind": True}, "labels: a.csv has no column 'yes'; it has town"),
         (text(ROWS), {"header": "perhaps"}, "data: header is true or false"),
         *((text(ROWS), {name: 1}, "data: an evaluation scores all") for name in ("skip", "files", "missing", "x")),
         ("a,b,y\n1,2,3\n", {"inputs": {"a": ("float32", 1), "b": ("float32", 1)}}, "task: the model has the outputs"),
         (answered([0, 1], width=5), {"inputs": {"X": ("float32", 5)}}, "task: the output 'X_out' has 5 numbers"),
         (text(ROWS), {"task": "regression"}, "task: the model's output 'label' doesn't fit"),
         ("x,y\n1,1\nNA,2\n", {"inputs": NUMBER}, "model: the model answers a.csv, line 3 with NaN"),
+        (answered([0] * 3), {"inputs": {}, "operator": FOUR_ROWS}, "model: the run failed"),
+        (answered([0] * 3), {"inputs": {}, "operator": TRANSPOSE}, "model: the model gives 2 answers to 3 rows"),
         ("x,y\n1,1\ninf,2\n", {"inputs": NUMBER}, "model: the model answers with infinity"),
     ],
     ids=lambda value: value[:40] if isinstance(value, str) and "\n" not in value else "",

@@ -46,8 +46,16 @@ class Classes:
         counts = Counter(numbers)
         by_number = {one: at for at, one in enumerate(numbers) if counts[one] == 1 and not math.isnan(one)}
         spelled = words.positions(texts, [words.trimmed(name) for name in self.names])
+        spelled = np.where(spelled == _NONE, self._by_first_term(texts), spelled)
         numbered = [by_number.get(value, _NONE) for value in values.tolist()]
         return np.where(spelled == _NONE, numbered, spelled)
+
+    def _by_first_term(self, texts: Sequence[str]) -> list[int]:
+        """ImageNet has classes such as "tabby, tabby cat", and folders have names such as golden_retriever."""
+        terms = [_without_underscores(name.partition(", ")[0]) for name in self.names]
+        counts = Counter(terms)
+        by_term = {term: at for at, term in enumerate(terms) if counts[term] == 1}
+        return [by_term.get(_without_underscores(text), _NONE) for text in texts]
 
 
 def match(labels: Labels, classes: Classes, report: Report, *, are_all: bool = True) -> np.ndarray:
@@ -125,6 +133,10 @@ def _are_indices(values: np.ndarray, classes: Classes) -> bool:
     if classes.are_positions:
         return bool(are_whole and values.min() >= 0 and values.max() < len(classes.names))
     return bool(are_whole and values.min() == 0 and values.max() == len(classes.names) - 1)
+
+
+def _without_underscores(text: str) -> str:
+    return words.fold(text.replace("_", " "))
 
 
 def _spelling(text: str, value: float) -> str:

@@ -28,6 +28,7 @@ def read(folder: Path, predictor: Predictor, request: Request, report: Report) -
     rows = _rows(everything, predictor, request, report)
     used = set(rows.files)
     if unused := [one.name for one in everything if one.name not in used]:
+        report.add("files", listed(rows.files))
         report.add("unused", listed(unused))
     return rows
 
@@ -35,7 +36,7 @@ def read(folder: Path, predictor: Predictor, request: Request, report: Report) -
 def _rows(files: Sequence[Source], predictor: Predictor, request: Request, report: Report) -> Rows:
     if in_folders := _in_class_folders(files, predictor, request):
         _refuse_columns(request, "files in the folders of their classes")
-        return samples.of_folders(_first_split(in_folders), predictor, report)
+        return samples.of_folders(_first_split(in_folders), predictor, request.parameters.get("charset"), report)
     splits = layout.tables(files, report)
     if not splits:
         raise _no_data(files, predictor)
@@ -57,6 +58,8 @@ def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: Re
     suffixes = SUFFIXES.get(predictor.takes.removesuffix("s"), ())
     if not request.rules.get("processing"):
         suffixes = tuple(one for one in suffixes if one in layout.IMAGES)
+    if predictor.takes == "texts" and _has_a_text_in_each_file(files):
+        suffixes = (".txt",)
     media = layout.samples(files, suffixes)
     classes = {one.folders[-1] for found in media.values() for one in found}
     has_tables = any(layout.rank(one) < layout.DOUBTFUL_RANK or one.suffix in layout.ARRAYS for one in files)
@@ -66,6 +69,14 @@ def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: Re
         return training_samples.find(files, Options.of(request.reading), images=False)
     except Unreadable as error:
         raise Failure("inputs", f"the data are images, but the model takes {predictor.takes}") from error
+
+
+def _has_a_text_in_each_file(files: Sequence[Source]) -> bool:
+    """Whether the data are folders of .txt files, as the IMDb reviews are, and not tables with that suffix."""
+    if any(layout.rank(one) < layout.DOUBTFUL_RANK for one in files):
+        return False
+    texts = [one for found in layout.samples(files, (".txt",)).values() for one in found]
+    return 1 < len({one.folders[-1] for one in texts}) < len(texts)
 
 
 def _first_split(splits: layout.Splits) -> list[Source]:

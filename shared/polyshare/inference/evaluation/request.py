@@ -10,7 +10,8 @@ from polyshare.data.options import Options
 from polyshare.inference.evaluation.failure import Failure, reported_as
 
 # The reader's other parameters choose rows, or only concern a training.
-PARAMETERS = ("target", "task", "text", "drop", "numbers", "charset", "separator", "header", "decimal", "dates")
+BLIND_PARAMETERS = ("target", "task", "text", "drop", "numbers", "charset", "separator", "decimal", "dates")
+PARAMETERS = (*BLIND_PARAMETERS, "header")  # scores with and without the first row would reveal that row
 
 
 @dataclass(frozen=True)
@@ -27,10 +28,11 @@ class Request:
     def of(cls, document: Mapping[str, Any]) -> Request:
         """From the JSON of the options. Raises Failure naming a parameter that is not allowed, or invalid."""
         parameters = {name: _as_typed(value) for name, value in document["parameters"].items()}
+        allowed = BLIND_PARAMETERS if document["blind"] else PARAMETERS
         for name in parameters:
-            if name not in PARAMETERS:
-                allowed = ", ".join(PARAMETERS)
-                raise Failure("data", f"an evaluation scores all rows, and has no parameter {name!r}; use {allowed}")
+            if name not in allowed:
+                usable = ", ".join(allowed)
+                raise Failure("data", f"an evaluation scores all rows, and has no parameter {name!r}; use {usable}")
         request = cls(document["rules"], parameters, document["by"], document["least_rows"], document["blind"])
         with reported_as("data"):
             Options.of(request.reading)

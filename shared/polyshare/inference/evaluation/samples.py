@@ -6,12 +6,14 @@ import unicodedata
 from collections.abc import Iterator, Sequence
 
 import numpy as np
+import pyarrow as pa
 
 from polyshare.data import layout
-from polyshare.data.files import formats
+from polyshare.data.files import charsets, formats
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.table import Table
 from polyshare.data.training import samples
 from polyshare.inference.evaluation import labels
 from polyshare.inference.evaluation.classes import FOLDERS
@@ -28,8 +30,8 @@ _FILES = 256  # in one piece
 _EVERY_NAME = Options(missing=("\0",))  # a folder named NA is a class
 
 
-def of_folders(files: Sequence[Source], predictor: Predictor, report: Report) -> Rows:
-    """Images, sounds or arrays, whose labels are the names of their folders. Raises Failure or Unreadable."""
+def of_folders(files: Sequence[Source], predictor: Predictor, charset: str | None, report: Report) -> Rows:
+    """Images, sounds, texts or arrays, whose labels are the names of their folders. Raises Failure or Unreadable."""
     usable = [one for one in files if _is_intact(one, report)]
     if not usable:
         raise Failure("data", f"none of the images can be read, such as {files[0].name}: use JPEG or PNG files")
@@ -38,7 +40,7 @@ def of_folders(files: Sequence[Source], predictor: Predictor, report: Report) ->
     names = [unicodedata.normalize("NFC", one.folders[-1]).encode(errors="replace").decode() for one in shuffled]
     found = Labels.read([labels.table_of("the folders", names)], FOLDERS, _EVERY_NAME, report, set(names))
     labelled = [one for one, has_label in zip(shuffled, found.is_present, strict=True) if has_label]
-    return Rows(found, lambda: _answer_files(labelled, predictor, report), [one.name for one in files])
+    return Rows(found, lambda: _answer_files(labelled, predictor, charset, report), [one.name for one in files])
 
 
 def of_arrays(files: Sequence[Source], predictor: Predictor, report: Report) -> Rows:
@@ -68,13 +70,27 @@ def _is_intact(source: Source, report: Report) -> bool:
     return True
 
 
-def _answer_files(files: Sequence[Source], predictor: Predictor, report: Report) -> Iterator[Piece]:
+def _answer_files(
+    files: Sequence[Source], predictor: Predictor, charset: str | None, report: Report
+) -> Iterator[Piece]:
     for start in range(0, len(files), _FILES):
         some = files[start : start + _FILES]
         if some[0].suffix in (*layout.ARRAYS, ".csv"):
             yield from _answer_array(some[0], _stacked(some, report), predictor, report)
+            continue
+        if some[0].suffix == ".txt":
+            batches = predictor.stream_table(_texts(some, start, charset, report), report, {})
         else:
-            yield len(some), [batch.outputs for batch in predictor.stream([Given("the data", some)], report, {})]
+            batches = predictor.stream([Given("the data", some)], report, {})
+        yield len(some), [batch.outputs for batch in batches]
+
+
+def _texts(files: Sequence[Source], start: int, charset: str | None, report: Report) -> Table:
+    """Files of one text each, as a table whose rows are numbered after `start`."""
+    with reported_as("data"):
+        contents = [charsets.utf8(one.name, one.read(), charset, report, partial=False) for one in files]
+    cells = pa.chunked_array([[bytes(content).decode() for content in contents]], pa.string())
+    return Table("the texts", {"text": cells}, start + 1 + np.arange(len(files)))
 
 
 def _stacked(files: Sequence[Source], report: Report) -> np.ndarray:

@@ -23,6 +23,8 @@ from polyshare.inference.evaluation.request import Request
 from polyshare.inference.evaluation.rows import SPLITS, Piece, Rows
 from polyshare.inference.predictor import Predictor
 
+_KEPT_BYTES = 256 * 1024**2  # of cells that stay in memory for the second pass; further files are read again
+
 
 @dataclass(frozen=True)
 class _File:
@@ -31,6 +33,7 @@ class _File:
     source: Source
     labels: Table  # only their column
     groups: list[Cells]  # of each part
+    parts: list[Table] | None  # if there is room for them
 
 
 class Tables:
@@ -50,20 +53,20 @@ class Tables:
         self._expected = self._expected_header()
         self._first: Table | None = None  # the beginning of the first file that has labels
         self._unlabelled: list[Table] = []
+        self._bytes_read = 0
 
     def read(self, splits: layout.Splits, everything: Sequence[Source]) -> Rows:
         """The rows of the first of SPLITS that has labels."""
         if self._target is None:
             self._target = self._guess(splits, everything)
-        files = next(filter(None, (self._labelled(splits[split]) for split in SPLITS if split in splits)), None)
-        if files is None:
-            raise self._no_labels()
+        files = self._first_labelled(splits)
         for table in self._unlabelled:
             self._report.warn(f"{table.file} has no column {self._target!r}, so its rows are not scored")
         (name,) = files[0].labels.columns
         classes = [] if self._request.blind else list(map(str, self._predictor.classes))
         tables = [file.labels.renamed([name]) for file in files]
-        labels = Labels.read(tables, f"column {name!r}", self._options, self._report, classes)
+        options = replace(self._options, numbers=())  # it would leave out labels such as "none"
+        labels = Labels.read(tables, f"column {name!r}", options, self._report, classes)
         groups = None
         if self._request.by is not None:
             groups = _joined([cells for file in files for cells in file.groups]).filter(labels.is_present)
@@ -73,7 +76,8 @@ class Tables:
     def _expected_header(self) -> Expected:
         if self._trained:
             return replace(self._model.expected(), texts=False)
-        if self._target and not self._target.isdecimal():
+        # A target that is a cell would make its row the header, so a blind evaluation gives no hint.
+        if self._target and not self._target.isdecimal() and not self._request.blind:
             return Expected(names=[self._target])
         return Expected()
 
@@ -91,10 +95,16 @@ class Tables:
         self._report.warn(f"the labels are taken from column {name!r}, {reason} (--param target={as_typed(name)})")
         return name
 
-    def _labelled(self, sources: Sequence[Source]) -> list[_File]:
+    def _first_labelled(self, splits: layout.Splits) -> list[_File]:
+        best_rank = min(layout.rank(source) for sources in splits.values() for source in sources)
+        for split in SPLITS:
+            if files := self._labelled(splits.get(split, []), best_rank):
+                return files
+        raise self._no_labels()
+
+    def _labelled(self, sources: Sequence[Source], best_rank: int) -> list[_File]:
         """Read the files. Those of a less likely format are optional: beside CSV files, a .txt file can be anything."""
         found = []
-        best_rank = min(map(layout.rank, sources))
         for source in sorted(sources, key=layout.rank):
             is_required = layout.rank(source) == best_rank
             try:
@@ -104,7 +114,8 @@ class Tables:
                     raise
                 self._report.warn(f"a file is not used: {error}")
             else:
-                found += [file] if file else []
+                if file is not None:
+                    found.append(file)
         return found
 
     def _first_pass(self, source: Source, *, is_required: bool) -> _File | None:
@@ -112,12 +123,14 @@ class Tables:
         notes = Report()  # kept only if the file is used
         labels: list[Table] = []
         groups: list[Cells] = []
+        kept: list[Table] = []
         for part in self._parts(source, notes):
             table, name = self._located(part, notes)
             if name is None and labels:
                 raise Unreadable(f"the rows from {table.where(0)} on have no column {self._target!r}: add it")
             if name is None:
-                self._unlabelled += [table.head(0)] if is_required else []
+                if is_required:
+                    self._unlabelled.append(table.head(0))
                 return None
             if self._first is None:
                 self._first = table.head(0)
@@ -127,30 +140,25 @@ class Tables:
             labels.append(replace(table, columns={name: table.columns[name]}, originals={}, habits=None))
             if self._request.by is not None:
                 groups.append(texts(table.columns[table.need(self._request.by, ". Choose one of them for --by")]))
+            self._bytes_read += sum(cells.nbytes for cells in part.columns.values())
+            if self._bytes_read <= _KEPT_BYTES:
+                kept.append(part)
         self._report.lines |= notes.lines
-        return _File(source, _as_one(labels), groups)
+        return _File(source, _as_one(labels), groups, kept if len(kept) == len(labels) else None)
 
     def _located(self, table: Table, report: Report) -> tuple[Table, str | None]:
         """The table, with names if it has none and they are known, and its column of labels."""
         target = self._target or ""
         if table.has_header and (name := table.find(target)):
             return table, name
-        orders = [self._trained]
-        if self._first is not None and not table.has_header:
-            orders.insert(0, list(self._first.columns))
-        for names in orders:
-            keys = list(map(key, names))
-            if key(target) not in keys:
-                continue
-            with suppress(Unreadable):  # it has another width
-                named = encoding.by_position(table, [names], report)
-                if named is not table and table.has_header:  # the training data had no header
-                    return table, list(table.columns)[keys.index(key(target))]
-                if named is not table:
-                    has_names = names is self._trained or (self._first is not None and self._first.has_header)
-                    return replace(named, has_header=has_names), named.find(target)
-        if self._is_model_target and self._trained:  # in a table of another width, its position means nothing
-            return table, None
+        if not table.has_header and self._first is not None and self._first.has_header:
+            table = _by_position(table, list(self._first.columns), target, report)
+        elif not table.has_header:
+            table = _by_position(table, self._trained, target, report)
+        elif _by_position(table, self._trained, target, report) is not table:  # the training data had no header
+            return table, list(table.columns)[list(map(key, self._trained)).index(key(target))]
+        if self._is_model_target and not table.has_header and self._trained:
+            return table, None  # in a table of another width, the target's position means nothing
         return table, table.find(target)
 
     def _check_inputs(self, table: Table, label: str) -> None:
@@ -181,7 +189,7 @@ class Tables:
         """The second pass."""
         start = 0
         for file in files:
-            for part in self._parts(file.source, Report()):
+            for part in file.parts or self._parts(file.source, Report()):
                 unlabelled = np.flatnonzero(~is_present[start : start + len(part)])
                 start += len(part)
                 if len(unlabelled) == len(part):
@@ -209,6 +217,15 @@ class Tables:
         if self._model.encoding:
             return len(columns) > len(self._model.trained_columns()) - 1
         return len(columns) > sum(one.width or 1 for one in self._predictor.inputs)
+
+
+def _by_position(table: Table, names: Sequence[str], target: str, report: Report) -> Table:
+    """The table with these names as its header, if they include the target and positions decide; else itself."""
+    if key(target) in map(key, names):
+        with suppress(Unreadable):  # it has another width
+            if (named := encoding.by_position(table, [names], report)) is not table:
+                return replace(named, has_header=True)
+    return table
 
 
 def _as_one(tables: Sequence[Table]) -> Table:

@@ -17,6 +17,7 @@ from polyshare.inference.evaluation.classes import Classes
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
 from polyshare.inference.predictor import Predictor
+from polyshare.inference.tensors import Tensor
 
 _PRETRAINED = {"classification": "label", "score": "logits"}  # the answer of each task
 _QUANTITIES = "prediction"  # the output of the translation of a regressor
@@ -40,7 +41,8 @@ class Output:
                 raise Failure("task", f"the model's task is {processing['task']}; {_SUPPORTED}")
             return cls(name, name == "label", is_probability=False)
         outputs = [one for one in predictor.outputs if one.is_array]
-        labels = [one for one in outputs if one.name == "label" or not one.dtype.startswith("float")]
+        named = [one for one in outputs if one.name == "label" and len(outputs) > 1]
+        labels = named or [one for one in outputs if _can_be_label(one, predictor.classes)]
         candidates = labels or outputs
         if len(candidates) != 1:
             names = listed(one.name for one in predictor.outputs)
@@ -101,6 +103,8 @@ class Task:
             known, answers = self._positions(answers)
         elif self._width == 1:
             answers = self._above_threshold(answers)
+        elif known.are_positions:
+            self._report.notice("the model has no names for its classes: its answer is the position of its top score")
         true = classes.match(self._labels, known, self._report, are_all=self._classes is not None)
         return true, answers, known.names
 
@@ -154,6 +158,13 @@ class Task:
             return known, answers
         positions[others] = len(known.names) + np.arange(len(others))
         return Classes(known.names + [texts[at] for at in others], known.are_positions), positions[codes]
+
+
+def _can_be_label(output: Tensor, known: list[Any]) -> bool:
+    """Whether an output has classes. A row of several whole numbers has the scores of a quantised model instead."""
+    if output.dtype == "string" or (output.name == "label" and known):
+        return True
+    return not output.dtype.startswith("float") and output.width in (1, None)
 
 
 def _are_below(answers: np.ndarray, count: int) -> bool:
