@@ -180,6 +180,13 @@ def test_unknown_labels_count_as_wrong(run):
     assert "2 rows of 4 with a label ('Fox', 'fox')" in found["warnings"][0]
 
 
+def test_warnings_about_single_files_leave_room_for_that_about_unknown_labels(run):
+    files = {f"red/{at}.png": b"damaged" for at in range(20)}
+    files |= {f"{name}/a.png": saved(Image.new("RGB", (5, 5), name), "PNG") for name in ("red", "pink")}
+    found = run(files, {"X": ("float32", 3, 1, 1)}, {"classes": ["red", "green", "blue"]})
+    assert found["warnings"][0].startswith("1 row of 2 with a label ('pink')")
+
+
 def test_model_without_known_classes_is_scored_by_its_answers(run):
     found = run("word,y\ncat,Cat\ndog,cat\ndog,dog\n", {"word": ("string", 1)}, target="y")
     assert found["counts"] == {"classes": ["cat", "dog"], "confusion": [[1, 1], [0, 1]]}

@@ -28,6 +28,7 @@ _MAX_NAME, _MAX_LINE = 200, 1000  # characters; they keep the result below 1 MiB
 def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
     """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure."""
     report = Totals()
+    findings = Report()  # apart, so that many warnings about single rows can't crowd them out
     with reported_as("model"):
         predictor = Predictor(model / "model.onnx", request.rules)
     output = Output.of(predictor, request.rules, model / "certificate.json")
@@ -39,12 +40,12 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
     with reported_as("inputs"), reported_as("model", RunFailed):
         batches = _outputs(rows, output.name)
         first = next(batches)
-        task = Task(output, first, predictor.classes, rows.labels, request.parameters.get("task"), report)
+        task = Task(output, first, predictor.classes, rows.labels, request.parameters.get("task"), findings)
         answered = np.concatenate([task.answers(batch) for batch in itertools.chain([first], batches)])
     answers, counts = _compared(task, answered)
     if not answers.beats_baseline():
         trivial = "the most frequent class" if task.classifies else "the mean"
-        report.warn(f"the model is no better than always answering {trivial}")
+        findings.warn(f"the model is no better than always answering {trivial}")
 
     return {
         "schema": SCHEMA,
@@ -55,7 +56,7 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
         "counts": counts,
         "by": request.by,
         "groups": [_group(name, answers.take(positions)) for name, positions in by_group.items()],
-        **_remarks(predictor, report),
+        **_remarks([*findings.text(), *predictor.notices(report)]),
     }
 
 
@@ -112,9 +113,9 @@ def _scores(answers: scores.Answers) -> dict[str, dict[str, float]]:
     return found
 
 
-def _remarks(predictor: Predictor, report: Report) -> dict[str, list[str]]:
+def _remarks(reported: list[str]) -> dict[str, list[str]]:
     """The notices and the warnings, without these words before them."""
-    lines = [line[:_MAX_LINE] for line in dict.fromkeys(predictor.notices(report))]
+    lines = [line[:_MAX_LINE] for line in dict.fromkeys(reported)]
     return {
         "notices": [line.removeprefix("notice: ") for line in lines if not line.startswith("warning: ")],
         "warnings": [line.removeprefix("warning: ") for line in lines if line.startswith("warning: ")],
