@@ -73,13 +73,15 @@ def contents(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.exhaustive) for seed in range(2, 12))])
-def test_restored_registry_has_all_that_the_last_finished_backup_had(machine, seed):
+@pytest.mark.parametrize(
+    ("seed", "rounds"), [(1, 1), *(pytest.param(seed, 2, marks=pytest.mark.exhaustive) for seed in range(1, 12))]
+)
+def test_restored_registry_has_all_that_the_last_finished_backup_had(machine, seed, rounds):
     chance, folder = random.Random(seed), machine.home / "backup"
     live = {register(machine, "rows", "0"): "0"}
     machine.polyshare("backup", "backup")
     saved = dict(live)
-    for _ in range(2):
+    for _ in range(rounds):
         steps = ["register"] * 5 + ["erase"] * 2 + ["kill"] * 3 + ["backup"]
         for step in chance.sample(steps, len(steps)):
             if step == "register":

@@ -58,7 +58,9 @@ def test_training_starts_from_a_registered_model_and_is_repeated(
     assert seen(stack, again["id"], tmp_path / "again").endswith('"base": ["seen.json"], "rate": 0.1}')
 
 
-@pytest.mark.parametrize("more_files", [0, 100], ids=["single files", "packs"])
+@pytest.mark.parametrize(
+    "more_files", [pytest.param(0, marks=pytest.mark.exhaustive), 100], ids=["single files", "packs"]
+)
 def test_new_test_set_replaces_the_old_one_and_unused_files_are_named(
     stack: Machine, tmp_path: Path, more_files: int
 ) -> None:

@@ -72,6 +72,7 @@ def test_parquet_files_with_a_label_like_a_formula(stack, tmp_path):
     assert [row["label"] for row in found] == ["'=1+1" if row[4] == "yes" else "no" for row in NEW]
 
 
+@pytest.mark.exhaustive
 def test_imported_model_finds_its_columns_by_name(stack, tmp_path):
     write(tmp_path, {"a.csv": text(ROWS), "example.csv": from_german_excel(ROWS)})
     run("uv:sklearn", "-c", FITTED, str(tmp_path / "a.csv"), str(tmp_path / "model.joblib"))

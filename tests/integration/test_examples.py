@@ -53,12 +53,17 @@ def test_readme_commands_work_in_order(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize(
-    ("program", "verdict"), [("sh quickstart.sh", "7 proven"), ("python quickstart.py", "bytes: verified")]
+    ("program", "verdict"),
+    [
+        pytest.param("sh quickstart.sh", "7 proven", marks=pytest.mark.exhaustive),  # much like the README's commands
+        ("python quickstart.py", "bytes: verified"),
+    ],
 )
 def test_a_quickstart_ends_with_a_verified_model(machine: Machine, program: str, verdict: str) -> None:
     assert verdict in run(machine, *program.split(), folder="examples")
 
 
+@pytest.mark.exhaustive  # much like quickstart.py
 def test_the_notebook_runs(machine: Machine) -> None:
     notebook = nbformat.read(ROOT / "examples/quickstart.ipynb", as_version=4)
     NotebookClient(notebook, timeout=600).execute(env=machine.environ, cwd=str(machine.home / "examples"))
@@ -70,7 +75,7 @@ def test_the_notebook_runs(machine: Machine) -> None:
 def test_own_training_code_is_trained_fetched_and_verified(machine: Machine) -> None:
     machine.polyshare("dataset", "add", "examples/digits", "--name", "digits")
     training = ("--image", "uv:sklearn", "--source", "examples/own_training", "--name", "own", "--follow")
-    machine.polyshare("model", "add", "--dataset", "local/digits", *training, timeout=600)
+    machine.polyshare("model", "add", "--dataset", "local/digits", *training, "--no-translate", timeout=600)
     assert "proven" in run(machine, "python", "fetch_and_verify.py", "local/own", "own", folder="examples")
 
 

@@ -50,6 +50,7 @@ def test_embedded_registry_on_sqlite(tmp_path: Path) -> None:
         assert registry.new.json("check")["damage"] == []
 
 
+@pytest.mark.exhaustive
 def test_cluster_on_postgresql(tmp_path: Path, postgres: Any) -> None:
     with closing(Cluster(tmp_path, postgres)) as registry:
         before = fill(registry)

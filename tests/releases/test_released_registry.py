@@ -28,8 +28,8 @@ TRAIN = ("model", "add", "--dataset", "local/digits", "--image", "uv:sklearn", "
 FOREST = ("--param", "estimator=random_forest", "--param", "n_estimators=2")
 CASES = [
     *((number, "sqlite") for number in releases.RELEASES if number > 1),
-    (2, "postgresql"),  # passes through all migrations
-    *(pytest.param((number, "postgresql"), marks=pytest.mark.exhaustive) for number in releases.RELEASES if number > 2),
+    # In CI, tests/ports/test_catalogue_migrations.py migrates the releases' databases on PostgreSQL.
+    *(pytest.param((number, "postgresql"), marks=pytest.mark.exhaustive) for number in releases.RELEASES if number > 1),
 ]
 
 

@@ -23,8 +23,8 @@ pytestmark = pytest.mark.slow
 
 CPU, EXAMPLE = Target(named("cpu")), Options(example=True)
 SEEDS = [
-    *((seed, "") for seed in range(3)),
-    *(pytest.param(seed, "", marks=pytest.mark.exhaustive) for seed in range(3, 24)),
+    (0, ""),
+    *(pytest.param(seed, "", marks=pytest.mark.exhaustive) for seed in range(1, 24)),
     *(pytest.param(seed, "lightgbm", marks=pytest.mark.exhaustive) for seed in range(4)),
     pytest.param(1, "xgboost", marks=pytest.mark.exhaustive),
 ]

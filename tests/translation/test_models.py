@@ -31,10 +31,16 @@ def test_ci_covers_every_translator() -> None:
     assert {MODELS[name].environment for name in IN_CI} == {model.environment for model in MODELS.values()}
 
 
-@pytest.mark.parametrize(
-    "name",
-    [pytest.param(name, marks=pytest.mark.slow if name in IN_CI else pytest.mark.exhaustive) for name in MODELS],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("name", IN_CI)
+def test_translation_agrees(name: str, tmp_path: Path) -> None:
+    """In CI, only test_sklearn.py translates a model twice."""
+    trained = train(name, tmp_path / "trained")
+    _check(trained, Workshop(tmp_path / "w").translate(trained))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", MODELS)
 def test_translation_agrees_and_is_reproducible(name: str, tmp_path: Path) -> None:
     model = MODELS[name]
     trained = train(name, tmp_path / "trained")
