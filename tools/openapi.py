@@ -292,7 +292,7 @@ def _names_assets(route: Route) -> bool:
         return True
     if "asset" in route.query.__struct_fields__:
         return True
-    return route.body in (api.RegisterModel, api.RegisterImportedModel, api.Translate)
+    return route.body in (api.RegisterModel, api.RegisterImportedModel, api.Translate, api.Evaluate)
 
 
 def _problems() -> Iterator[tuple[str, Any]]:

@@ -24,7 +24,7 @@ class AuditQuery(Query, frozen=True):
 
 
 def share(call: Call) -> Answer:
-    """Grant an organisation read access to the asset."""
+    """Let an organisation read the asset, or only evaluate models on it."""
     return Answer(200, operations.share(call.ports, call.caller, call.path["ref"], call.body))
 
 
@@ -56,6 +56,16 @@ def set_alias(call: Call) -> Answer:
 def remove_alias(call: Call) -> Answer:
     """Remove the alias in the reference."""
     return Answer(200, aliases.remove_alias(call.ports, call.caller, call.path["ref"]))
+
+
+def require(call: Call) -> Answer:
+    """Let an alias of the model's name move only to versions with good scores on a dataset. Only for admins."""
+    return Answer(200, aliases.require(call.ports, call.caller, call.path["ref"], call.body))
+
+
+def unrequire(call: Call) -> Answer:
+    """Remove requirements of an alias of the model's name. Only for admins."""
+    return Answer(200, aliases.unrequire(call.ports, call.caller, call.path["ref"], call.body))
 
 
 def cancel(call: Call) -> Answer:
@@ -135,6 +145,8 @@ function = ApiFunction(
         Route("GET", "/{ref}/aliases", list_aliases, {200: api.Aliases}, auth="anyone"),
         Route("POST", "/{ref}/alias", set_alias, {200: api.Aliases}, body=api.SetAlias),
         Route("POST", "/{ref}/unalias", remove_alias, {200: api.Aliases}),
+        Route("POST", "/{ref}/require", require, {200: api.Aliases}, body=api.Require),
+        Route("POST", "/{ref}/unrequire", unrequire, {200: api.Aliases}, body=api.Unrequire),
         Route("POST", "/{ref}/cancel", cancel, {200: api.Governed}),
         Route("GET", "/{ref}/impact", impact, {200: api.Governed}),
         Route("POST", "/{ref}/revoke", revoke, {200: api.Governed}, body=api.Revoke),

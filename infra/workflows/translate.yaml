@@ -1,5 +1,5 @@
-# A translation: place → perform, which creates a Job for each run (convert, gate, native run, comparison). The Jobs are isolated
-# like a training's, and mount only their own folders of the claim. They share it with perform, so they run on its node.
+# A translation or an evaluation: place → perform, which creates a Job for each run, such as convert, gate and native run. The Jobs
+# are isolated like a training's, and mount only their own folders of the claim. They share it with perform, so they run on its node.
 apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata: {name: polyshare-translate}

@@ -70,7 +70,9 @@ class FakeLedger:
         self._receipts: dict[bytes, Receipt] = {}
         self._assets: dict[bytes, tuple[int, bytes]] = {}  # kind and address by id, in order
         self._trust_root = TrustRoot(
-            1337, keccak256(b"registry")[12:], {int(k): keccak256(b"definition %d" % k)[12:] for k in Kind}
+            1337,
+            keccak256(b"registry")[12:],
+            {int(k): keccak256(b"definition %d" % k)[12:] for k in Kind if k == k.definition},
         )
         self._contracts = {self._trust_root.registry: Contract(b"registry")}  # by address
 

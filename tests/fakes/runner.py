@@ -20,7 +20,9 @@ from polyshare.errors import Conflict, Mismatch, PolyshareError
 from polyshare.jobs.channels import channel_files
 from polyshare.jobs.record import Record
 from polyshare.sandbox.limits import Limits
+from tests.fakes.evaluator import evaluate
 
+_OUTCOMES = {"ingest": "ingested", "train": "trained", "translate": "translated", "evaluate": "evaluated"}
 _STOP = (401, 403, 404, 409, 410)
 
 
@@ -92,28 +94,30 @@ class FakeRunner:
         record.parameters = dict(document.get("parameters") or {})
         record.environment = str(document.get("environment") or "")
         record.inputs = dict(document.get("inputs") or {})
-        reason, outputs = "", {}
+        reason, outputs, metadata = "", {}, {}
         try:
             inputs = self._fetch(job, document)
             if inputs is None or self._post(job, "progress", _progress(job, "running")) is None:
                 return
-            outputs = perform(job.action, record.parameters, inputs)
+            if job.action == "evaluate":
+                outputs, metadata, reason = evaluate(document["evaluate"], inputs)
+            else:
+                outputs = perform(job.action, record.parameters, inputs)
+            if job.action == "train":
+                metadata = {"framework": record.parameters.get("framework", "fake")}
         except PolyshareError as error:
             reason = error.message
         entries = [entry_of(path, data) for path, data in sorted(outputs.items(), key=lambda item: item[0].encode())]
         for entry in entries:
             if not self._publish(job, entry, outputs[entry.path]):
                 return
-        outcome = {"ingest": "ingested", "train": "trained", "translate": "translated"}[job.action]
         completion = {
             "attempt": job.attempt,
-            "outcome": "failed" if reason else outcome,
+            "outcome": "failed" if reason else _OUTCOMES[job.action],
             "reason": reason,
             "files": [entry.to_json() for entry in entries],
             "report": [],
-            "metadata": {"framework": record.parameters.get("framework", "fake")}
-            if job.action == "train" and not reason
-            else {},
+            "metadata": metadata,
             "run": record.statement(entries, now=self._now()),
         }
         self._post(job, "complete", completion)

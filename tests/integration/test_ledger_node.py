@@ -173,7 +173,7 @@ def test_gas_estimate_covers_actual_use_without_large_excess(running: Chain) -> 
         return gas_of_all(entries) / int(receipt["gasUsed"], 16)  # type: ignore[arg-type]
 
     single, batched = [], []
-    for kind in Kind:
+    for kind in {kind.definition for kind in Kind}:
         for parents in (1, 7, 64):
             first, *more = [assets.record(kind, parents) for _ in range(41)]
             for _ in range(2):  # also with a previous version

@@ -1,6 +1,5 @@
 """Every route × kind of asset × history × caller, against tests/support/rule.py. Classify each new route here."""
 
-import itertools
 import json
 import re
 import sqlite3
@@ -49,11 +48,21 @@ def is_partner(caller, facts):
     return publishes_here(caller, facts) or (publishes(caller, facts) and facts.shared_with >= {*caller.organisations})
 
 
+def administers(caller, facts):
+    """An erased asset is refused before the role is checked."""
+    return caller.role("acme") == Role.ADMIN or facts.erased
+
+
+REQUIRE = {"alias": "gated", "dataset": "<rows>", "where": ["f1>0"]}
 TRAINING = {"developer_id": "1", "organization_id": "acme", "train_image": IMAGE}
 DOORS = {
     "catalogue GET /": Door("listed", shows="<id>"),
     "catalogue GET /content/{root}": Door("warned", shows="<id>"),
     "catalogue GET /{ref}/lineage": Door("standing"),
+    "evaluate POST /": Door("evaluate", (DATASET,), {"model": "<scorer>", "dataset": "<id>"}, needs=publishes),
+    "evaluate GET /{id}": Door("standing", ()),  # tests/security/test_evaluate_only.py opens it
+    "evaluate GET /{ref}/evaluations": Door("scores"),
+    "evaluate GET /{ref}/leaderboard": Door("scores", (DATASET,)),
     "fetch_asset GET /{ref}": Door("warned"),
     "fetch_asset POST /{ref}/urls": Door("warned", body={"paths": ["<path>"]}),
     "fetch_asset GET /{ref}/files/{path:path}": Door("use"),
@@ -69,6 +78,8 @@ DOORS = {
     "govern POST /{ref}/visibility": Door("govern", body={"visibility": "public"}),
     "govern POST /{ref}/alias": Door("govern", body={"alias": "best"}),
     "govern POST /{ref}/unalias": Door("govern", NAMED, path={"ref": "acme%2F<name>@live"}),
+    "govern POST /{ref}/require": Door("govern", body=REQUIRE, needs=administers),
+    "govern POST /{ref}/unrequire": Door("govern", body={"alias": "gated"}, needs=administers),
     "govern POST /{ref}/cancel": Door("govern"),
     "govern POST /{ref}/revoke": Door("govern", body={"reason": "backdoor"}),
     "govern POST /{ref}/erase": Door("govern", body={"confirm": "no"}),
@@ -214,6 +225,7 @@ def test_every_route_is_classified():
 
 
 SHARE, UNSHARE = (("share", {"organisation": "other"}),), (("unshare", {"organisation": "other"}),)
+EVALUATE_ONLY = {"organisation": "other", "evaluate_only": {"evaluations": 5}}
 HISTORIES = {  # visibility at first, changes, and the facts after them
     "private": ("public", [("visibility", {"visibility": "private"})], {"visibility": "private"}),
     "published": ("private", [("visibility", {"visibility": "public"})], {"visibility": "public"}),
@@ -222,6 +234,7 @@ HISTORIES = {  # visibility at first, changes, and the facts after them
     "revoked": ("public", [("revoke", {"reason": "backdoor"})], {"revoked": True}),
     "erased": ("public", [*SHARE, ("erase", {"confirm": "<id>"})], {"erased": True}),
     "ancestor revoked": ("organisation", (), {}),
+    "evaluate only": ("organisation", [*SHARE, ("share", EVALUATE_ONLY)], {"evaluated_by": {"other"}}),
 }
 
 
@@ -239,8 +252,13 @@ def arrange(world, kind, history):
         leader = world.imported(FILES, trained_on=[source.id], **common)
     else:
         leader = world.model(source.id, parameters={"framework": "scikit-learn"}, **common)
+    rows = world.dataset({"rows.csv": b"1"}, visibility="public")
+    scorer = world.imported({"scorer.onnx": b"1"}, visibility="public", metadata={"framework": "onnx"})
+    world.post("translate", "/", {"model": scorer.id})
     world.settle()
     world.govern("alias", leader.id, {"alias": "live"})
+    if kind != DATASET:
+        world.govern("require", leader.id, filled(REQUIRE, {"rows": rows.id}), ADMIN)
     subject = status(world.ports, ALICE, leader.id).translation if kind == TRANSLATION else leader.id
     document = world.get("fetch_asset", f"/{subject}")
     content = document.content or document.result.content
@@ -250,6 +268,7 @@ def arrange(world, kind, history):
         world.govern("revoke", source.id, {"reason": "poisoned"})
     world.settle()
     values = {"id": subject, "ref": subject, "org": "acme", "name": document.name or subject, "root": content.root}
+    values |= {"rows": rows.id, "scorer": scorer.id}
     values |= {"address": document.address, "revision": document.address[2:]}
     values |= {"path": content.files[-1].path, "sha256": content.files[-1].digest[7:]}
     values |= {
@@ -271,10 +290,13 @@ def knock(http, route, door, token, values):
 
 
 def cases():
-    """Each case knocks on all doors as seven callers, which takes seconds. One of them is a quick test."""
-    for kind, history in itertools.product((TRANSLATION, *NAMED), HISTORIES):
-        is_quick = (kind, history) == (TRANSLATION, "shared")
-        yield pytest.param(kind, history, marks=[] if is_quick else [pytest.mark.slow])
+    """Each case knocks on all doors as seven callers, which takes seconds. CI has each history with two kinds."""
+    for number, history in enumerate(HISTORIES):
+        kinds = (DATASET,) if history == "evaluate only" else KINDS
+        for kind in kinds:
+            is_in_ci = len(kinds) == 1 or KINDS.index(kind) % 2 != number % 2
+            marks = [pytest.mark.slow if is_in_ci else pytest.mark.exhaustive]
+            yield pytest.param(kind, history, marks=[] if (kind, history) == (TRANSLATION, "shared") else marks)
 
 
 @pytest.mark.parametrize(("kind", "history"), list(cases()))

@@ -9,6 +9,7 @@ class Facts:
     organisation: str
     visibility: str
     shared_with: set = field(default_factory=set)
+    evaluated_by: set = field(default_factory=set)
     revoked: bool = False
     erased: bool = False
 
@@ -26,10 +27,13 @@ class Facts:
 
     def allows(self, door, caller):
         has_content = self.reads(caller) and not self.erased
+        is_partner = not self.evaluated_by.isdisjoint(caller.organisations)
         return {
             "standing": self.reads(caller),  # that it exists, and whether it is revoked or erased
             "warned": has_content,  # files or metadata, by a door that shows a revocation
             "use": has_content and not self.revoked,  # by any other door
             "listed": has_content or (self.reads(caller) and caller.subject == self.owner),
+            "scores": self.reads(caller) or is_partner,
+            "evaluate": (has_content or is_partner) and not self.revoked,
             "govern": self.governs(caller),
         }[door]

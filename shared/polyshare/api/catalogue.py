@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 from typing import Annotated, Any
 
 from msgspec import Meta, Struct
@@ -43,9 +44,12 @@ class Listing(Struct):
     cursor: str | None
     truncated: bool = False
     """A sorted list has more assets, but no next page."""
+    notice: str | None = None
+    """Set if the list ranks scores that were not measured on the same rows."""
 
     def _repr_html_(self) -> str:
-        return table([asset.to_row() | asset.labelled_fields() for asset in self.assets])
+        rows = table([asset.to_row() | asset.labelled_fields() for asset in self.assets])
+        return f"{rows}<p>{html.escape(self.notice)}</p>" if self.notice else rows
 
 
 class DisclosedField(Struct):

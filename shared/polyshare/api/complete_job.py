@@ -66,7 +66,7 @@ class AskOutputUrls(Request):
 class CompleteJob(Request):
     attempt: int
     outcome: str
-    """trained, translated, ingested or failed."""
+    """trained, translated, evaluated, ingested or failed."""
     reason: Annotated[str, Meta(max_length=4000)] = ""
     files: list[File] = []
     report: list[File] = []
@@ -109,5 +109,7 @@ class JobDocument(Struct, kw_only=True):
     """The same as gate."""
     translate: dict[str, Any] | UnsetType = UNSET
     """Options; only of translations."""
+    evaluate: dict[str, Any] | UnsetType = UNSET
+    """Options; only of evaluations."""
     traceparent: str = ""
     """W3C trace context that connects the steps' requests to the registration."""

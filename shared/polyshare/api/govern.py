@@ -6,7 +6,7 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
-from polyshare.api.common import NAME, Address, Hex32, Id, Name, Organisation, Request, Size, Text, Time, Version
+from polyshare.api.common import NAME, Address, Hex32, Id, Name, Organisation, Ref, Request, Size, Text, Time, Version
 from polyshare.domain.assets import Visibility
 
 
@@ -32,10 +32,30 @@ class MachineTokens(Struct):
     tokens: list[MachineToken]
 
 
-class Share(Request):
+LEAST_ROWS = 100
+Column = Annotated[str, Meta(min_length=1, max_length=200)]
+ReadingParameters = Annotated[dict[Column, Annotated[str, Meta(max_length=1000)]], Meta(max_length=20)]
+
+
+class EvaluationTerms(Request, kw_only=True):
+    """What a partner gets of a dataset that it can't read."""
+
+    evaluations: Annotated[int, Meta(ge=1, le=10_000)]
+    """The number of evaluations in all. Failed ones count, and so do those of earlier grants."""
+    least_rows: Annotated[int, Meta(ge=10, le=10**9)] = LEAST_ROWS
+    """An evaluation fails if the dataset has fewer labelled rows."""
+    parameters: ReadingParameters = {}
+    """How the dataset is read, such as `target`, the column of the labels. The partner sees these."""
+    columns: Annotated[dict[Column, Column], Meta(max_length=2000)] = {}
+    """The names and types of the columns, if the partner may see them."""
+
+
+class Share(Request, omit_defaults=True):
     organisation: Organisation
     expires: Time | None = None
     """Unix seconds; never, if null."""
+    evaluate_only: EvaluationTerms | None = None
+    """Let the organisation evaluate models on this dataset, instead of reading it."""
 
 
 class Unshare(Request):
@@ -88,11 +108,46 @@ class AliasMove(Struct, kw_only=True):
     """The contract of its record. Moves of earlier releases have none."""
 
 
+class Require(Request, kw_only=True):
+    """Let an alias move only to versions with good scores on a dataset. It replaces a requirement on that dataset."""
+
+    alias: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
+    dataset: Ref
+    """The requirement keeps the version that this means now."""
+    where: Annotated[list[Column], Meta(max_length=10)] = []
+    """Bounds, such as f1>=0.9."""
+    no_worse: Annotated[list[Column], Meta(max_length=10)] = []
+    """Metrics in which a version must be at least as good as the one that had the alias last."""
+    parameters: ReadingParameters = {}
+    """Only evaluations with exactly these parameters count."""
+
+
+class Unrequire(Request):
+    alias: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
+    dataset: Ref | None = None
+    """Default: all datasets."""
+
+
+class Requirement(Struct, kw_only=True):
+    alias: Name
+    dataset: str
+    dataset_id: Id
+    where: list[str]
+    no_worse: list[str]
+    parameters: dict[str, str]
+    rounded_for: Name | None
+    """If the admin could not read the dataset: the partner whose rounded scores count."""
+    by: str
+    at: Time
+
+
 class Aliases(Struct):
     moves: list[AliasMove]
     """Changes of all aliases of a name, newest first."""
     truncated: bool = False
     """There are older changes."""
+    requirements: list[Requirement] = []
+    """Only for members of the name's organisation."""
 
 
 class Revoke(Request, omit_defaults=True):
@@ -142,6 +197,12 @@ class Grant(Struct):
     expires: Time | None
 
 
+class EvaluationGrant(Grant):
+    terms: EvaluationTerms
+    used: Size
+    """The number of evaluations so far."""
+
+
 class Grants(Struct):
     visibility: str
     grants: list[Grant]
@@ -149,6 +210,8 @@ class Grants(Struct):
     """The model whose readers can read this translation."""
     wider_translations: dict[Id, str] = {}
     """Translations that were shared or published on their own, with the readers that this model lacks."""
+    evaluate_only: list[EvaluationGrant] = []
+    """The organisations that can evaluate models on this dataset, but can't read it."""
 
 
 class Audited(Struct):

@@ -14,6 +14,7 @@ WEBHOOK_EVENTS: Mapping[str, str] = {  # name in a subscription → type of the 
     "imported": "polyshare.model.imported",
     "trained": "polyshare.model.trained",
     "translated": "polyshare.model.translated",
+    "evaluated": "polyshare.model.evaluated",
     "failed": "polyshare.asset.failed",
     "alias": "polyshare.alias.changed",
     "revoked": "polyshare.asset.revoked",
@@ -27,7 +28,7 @@ class AddWebhook(Request, kw_only=True):
     on: list[Annotated[str, Meta(extra_json_schema={"enum": list(WEBHOOK_EVENTS)})]] | None = None
     """Default: all events."""
     only: Annotated[str, Meta(max_length=200)] | None = None
-    """`org` or `org/name`: only these assets and their translations."""
+    """`org` or `org/name`: only these assets, and their translations and evaluations."""
     organisation: Organisation | None = None
     """Required for members of several organisations."""
 
@@ -88,3 +89,7 @@ class WebhookData(Struct, kw_only=True):
     reason: str | None
     alias: str | None = None
     removed: bool | None = None
+    model: str | None = None
+    """Of an evaluation, like `dataset` and `scores`."""
+    dataset: str | None = None
+    scores: dict[str, float] | None = None

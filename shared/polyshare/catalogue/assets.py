@@ -3,7 +3,7 @@
 `_BEFORE` lists the allowed transitions:
 
     uploading → registering → registered                       datasets and imported models
-                            → queued → running → publishing → trained | translated | failed
+                            → queued → running → publishing → trained | translated | evaluated | failed
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain import decoding
-from polyshare.domain.assets import Access, Kind, State, Visibility
+from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility
 
 _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.UPLOADING: (),
@@ -27,6 +27,7 @@ _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.PUBLISHING: (State.QUEUED, State.RUNNING, State.PUBLISHING),
     State.TRAINED: (State.PUBLISHING,),
     State.TRANSLATED: (State.PUBLISHING,),
+    State.EVALUATED: (State.PUBLISHING,),
     State.FAILED: (State.UPLOADING, State.PUBLISHING),  # an expired upload; a failed job
 }
 
@@ -92,6 +93,21 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
     erase_again: float | None = None
     journalled: int = 0
     access: Access | None = None
+
+    @property
+    def reference(self) -> str:
+        """org/name@version, or the UUID of an asset without a name."""
+        return f"{self.organisation}/{self.name}@{self.version}" if self.name and self.version else self.id
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether it has its final state, and the ledger has all its records."""
+        if self.state not in (*COMPLETE, State.FAILED):
+            return False
+        if self.state == State.FAILED and self.record is None:
+            return True
+        awaits_result = self.request is not None and self.erased is None  # an erased result can't be written again
+        return self.anchored is not None and (not awaits_result or self.result_anchored is not None)
 
     @property
     def sealed(self) -> Sealed:

@@ -18,6 +18,7 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.card import LISTS, field_name
 from polyshare.domain.conditions import Condition
 from polyshare.domain.metadata import Scalar
+from polyshare.domain.scores import METRICS
 from polyshare.domain.values import read_metadata, read_parameter
 
 _METRIC, _VALIDATION, _PARAMETER = "metric_", "metric_validation_", "parameter_"
@@ -72,6 +73,13 @@ def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
     """A number of a row of `assets`, for sorting."""
     field = sa.select(sa.func.max(_field_number())).where(_meant(name)).scalar_subquery()
     return sa.func.coalesce(field, sa.case((_lacks(_ranks(name)), _parameter(name, dialect)[1])))
+
+
+def with_score(connection: sa.Connection, page: Sequence[Asset], name: str) -> set[str]:
+    """The ids of the assets for which the name means a metric, or is that of a usual one."""
+    stored = [one for one in _ranks(name) if one.startswith(_METRIC) or one in METRICS]
+    query = sa.select(field_values.c.asset).where(field_values.c.name.in_(stored))
+    return set(connection.scalars(query.where(field_values.c.asset.in_([asset.id for asset in page]))))
 
 
 def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, Found]]:

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0402"  # the newest of migrations/versions, which results in these tables
+REVISION = "0403"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -187,7 +187,7 @@ jobs = sa.Table(
     metadata,
     sa.Column("id", Id, primary_key=True),
     sa.Column("asset", Id, nullable=False),
-    sa.Column("action", _word(16), nullable=False),  # ingest | train | translate
+    sa.Column("action", _word(16), nullable=False),  # ingest | train | translate | evaluate
     sa.Column("state", _word(16), nullable=False),  # waiting | queued | running | publishing | done | failed
     sa.Column("attempt", sa.Integer, nullable=False),
     sa.Column("token_hash", sa.LargeBinary(32)),
@@ -281,6 +281,32 @@ grants = sa.Table(
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("expires", sa.Double),
     sa.Index("grants_by_organisation", "organisation"),
+)
+
+evaluation_grants = sa.Table(
+    "evaluation_grants",  # apart from `grants`, because they give no read access
+    metadata,
+    sa.Column("asset", Id, primary_key=True),
+    sa.Column("organisation", _word(64), primary_key=True),
+    sa.Column("by", _word(255), nullable=False),
+    sa.Column("at", sa.Double, nullable=False),
+    sa.Column("expires", sa.Double),
+    sa.Column("terms", _Json, nullable=False),  # an api.EvaluationTerms
+)
+
+requirements = sa.Table(
+    "requirements",  # of aliases; each row is a change, and the newest for an alias and a dataset is valid
+    metadata,
+    sa.Column("row", Key, primary_key=True),
+    sa.Column("organisation", _word(64), nullable=False),
+    sa.Column("name", _word(64), nullable=False),
+    sa.Column("alias", _word(64), nullable=False),
+    sa.Column("dataset", Id, nullable=False),
+    sa.Column("asset", Id, nullable=False),  # the version whose journal has the change
+    sa.Column("terms", _Json),  # the other fields of an api.Requirement; NULL if the change removed it
+    sa.Column("by", _word(255), nullable=False),
+    sa.Column("at", sa.Double, nullable=False),  # grows with every change of a name
+    sa.Index("requirements_by_name", "organisation", "name"),
 )
 
 aliases = sa.Table(

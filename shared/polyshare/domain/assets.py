@@ -17,21 +17,31 @@ _VERSION = re.compile(r"[1-9][0-9]{0,8}")
 
 
 class Kind(enum.IntEnum):
-    """The kind of an asset. The number is part of its record on the ledger."""
+    """The kind of an asset. The number of its `definition` is part of its record on the ledger."""
 
     DATASET = 1
     MODEL = 2
     IMPORTED_MODEL = 3
     TRANSLATION = 4
+    EVALUATION = 5
+
+    @property
+    def definition(self) -> Kind:
+        """The kind of its contract. An evaluation uses a model's, so that deployed ledgers accept it."""
+        return Kind.MODEL if self is Kind.EVALUATION else self
+
+    @property
+    def is_made_by_job(self) -> bool:
+        return self.definition in (Kind.MODEL, Kind.TRANSLATION)
 
     @property
     def label(self) -> str:
-        """`dataset`, `model`, `imported_model` or `translation`."""
+        """`dataset`, `model`, `imported_model`, `translation` or `evaluation`."""
         return self.name.lower()
 
     @property
     def noun(self) -> str:
-        """`dataset`, `model` or `translation`. All versions of a name have the same noun."""
+        """`dataset`, `model`, `translation` or `evaluation`. All versions of a name have the same noun."""
         return "model" if self is Kind.IMPORTED_MODEL else self.label
 
 
@@ -46,11 +56,12 @@ class State(enum.StrEnum):
     PUBLISHING = "publishing"
     TRAINED = "trained"
     TRANSLATED = "translated"
+    EVALUATED = "evaluated"
     FAILED = "failed"
 
 
 UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
-COMPLETE = (State.REGISTERED, State.TRAINED, State.TRANSLATED)  # the asset has its files
+COMPLETE = (State.REGISTERED, State.TRAINED, State.TRANSLATED, State.EVALUATED)  # the asset has its files
 
 
 class Action(enum.StrEnum):
@@ -59,6 +70,10 @@ class Action(enum.StrEnum):
     INGEST = "ingest"  # read a dataset from the inbox
     TRAIN = "train"
     TRANSLATE = "translate"
+    EVALUATE = "evaluate"
+
+
+COMPLETED_STATE = {Kind.MODEL: State.TRAINED, Kind.TRANSLATION: State.TRANSLATED, Kind.EVALUATION: State.EVALUATED}
 
 
 class Visibility(enum.StrEnum):

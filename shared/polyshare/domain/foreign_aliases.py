@@ -10,6 +10,7 @@ import re
 from polyshare.domain.assets import check_alias
 from polyshare.errors import Invalid
 
+STAGE_PREFIX = "stage."  # of the aliases that hold MLflow's stages, if the plain alias has another use
 _PREFIX = "x--"
 
 

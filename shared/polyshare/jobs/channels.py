@@ -10,6 +10,7 @@ from polyshare.errors import Invalid
 T = TypeVar("T")
 CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
 PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
+TRANSLATION, TEST = "translation", "test"  # the channels of an evaluation
 
 
 def check_channels(channels: Collection[str], *, has_dataset: bool) -> None:

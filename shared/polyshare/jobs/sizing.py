@@ -29,6 +29,7 @@ _RAISED_BY = {  # by the status of a run
     "files": "disk_bytes",
     "processes": "cpus",
 }
+_COMMANDS = {"train": "model add", "translate": "translate", "evaluate": "evaluate"}  # by the action of a job
 _GIB = 1024**3
 _UNIT = 64 * 1024**2  # of unpacked inputs
 _DISK_PER_FILE = 256 * 1024
@@ -124,8 +125,7 @@ def advice(exceeded: Status, document: JobDocument, limits: Limits) -> str:
         return f'The operator can raise "{exceeded}" in POLYSHARE_JOB_LIMITS'
     if is_translation and exceeded == "processes":
         return "This limit is fixed: save the model with fewer workers, such as n_jobs=1"
-    command = "polyshare translate" if is_translation else "polyshare model add"
-    text = f"To raise the limit, run {command} with a higher {OPTIONS[name]}"
+    text = f"To raise the limit, run polyshare {_COMMANDS[document.action]} with a higher {OPTIONS[name]}"
     if getattr(limits, name) >= document.maxima.get(name, float("inf")):
         text += f', after the operator has raised "{name}" in POLYSHARE_JOB_MAXIMA'
     return text

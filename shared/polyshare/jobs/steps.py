@@ -17,7 +17,7 @@ from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable, printable
-from polyshare.jobs import contract, files, outputs, packages, results, saved, sizing
+from polyshare.jobs import contract, evaluation, files, outputs, packages, results, saved, sizing
 from polyshare.jobs.ingest import ingest
 from polyshare.jobs.record import Record
 from polyshare.jobs.remote import Fenced, Remote
@@ -206,6 +206,8 @@ class _Attempt:
             return self._ingest()
         if self._action == "train":
             return self._train()
+        if self._action == "evaluate":
+            return self._evaluate()
         return self._translate()
 
     def failure(self, reason: str, report: list[Entry] | None = None) -> dict[str, Any]:
@@ -378,6 +380,22 @@ class _Attempt:
         entries = self._publish(translated.model.parent, "the translation has no files")
         return self._completion("translated", entries, dict(translated.metadata))
 
+    def _evaluate(self) -> dict[str, Any]:
+        prepared = self._prepare(self._record.environment)
+        self._layout.make()
+        self._fetch()
+        run = evaluation.run_of(prepared, self._layout, self._document.evaluate or {}, self._limits, self._log)
+        self._report.stage("running")
+        finished = self._execute(self._sandbox(prepared.reference), replace(run, cores=self._place.cores))
+        self._report.stage("publishing")
+        report = self._publish(self._log.parent, "there is no log")
+        if finished.status != "done":
+            failure = evaluation.failure_of(self._layout, sizing.with_advice(finished, self._document, self._limits))
+            return self.failure(failure.message, report) | {"metadata": {evaluation.PROBLEM: failure.problem}}
+        metadata = evaluation.keep_result(self._layout)
+        entries = self._publish(self._layout.model, "the evaluation has no result")
+        return self._completion("evaluated", entries, metadata, report=report)
+
     def _prepare(self, reference: str) -> Prepared:
         self._report.stage("preparing")
         self._sandbox(reference)
@@ -449,8 +467,8 @@ class _Attempt:
         return finished
 
     def _log_of_run(self, tail: str) -> None:
-        """On a cluster, each run of a translation can wait for a node. Its sandbox then gives the reason as the log."""
-        waits = self._action == "translate" and tail.startswith("waiting: ")
+        """On a cluster, each run of a translation or an evaluation can wait for a node. The log then is the reason."""
+        waits = self._action != "train" and tail.startswith("waiting: ")
         if waits != self._waits:
             self._waits = waits
             self._report.stage("waiting" if waits else "running")

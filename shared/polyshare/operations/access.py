@@ -16,7 +16,17 @@ from polyshare.catalogue.tables import aliases, assets, audit, field_values, gra
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
-from polyshare.operations.rule import BY_READER, governable, granted_to, models_of, reader, standing
+from polyshare.operations.evaluation_rule import reads_evaluation
+from polyshare.operations.rule import (
+    BY_READER,
+    governable,
+    granted_to,
+    is_offered,
+    models_of,
+    reader,
+    standing,
+    translates,
+)
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
 
@@ -57,6 +67,12 @@ _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this orde
 _FOR_READER = {
     named: named.where(BY_READER) for named in (_BY_ID, _BY_ADDRESS, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST)
 }
+_TRANSLATIONS = (
+    sa.select(assets.c.id, assets.c.fields)
+    .where(translates([sa.bindparam("asset")]), BY_READER)
+    .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
+    .order_by(assets.c.created.desc())
+)
 
 
 def find(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
@@ -65,7 +81,17 @@ def find(connection: sa.Connection, caller: Caller, reference: str, now: float) 
     for statement in statements:
         if found := find_asset(connection, _FOR_READER[statement], values | reader(caller, now)):
             return standing(connection, caller, [found])[0]
+    is_named = "named_name" in values  # an evaluation has no name
+    if not is_named and (found := find_where(connection, reference, reads_evaluation(caller, now))):
+        return found
     raise _not_found(reference)
+
+
+def find_where(connection: sa.Connection, reference: str, condition: sa.ColumnElement[bool]) -> Asset | None:
+    """The referenced asset among those that meet a condition, which replaces the rule of read access."""
+    statements, values = _named(reference)
+    found = (find_asset(connection, statement.where(condition), values) for statement in statements)
+    return next(filter(None, found), None)
 
 
 def find_content(
@@ -108,6 +134,15 @@ def find_to_govern(
                 raise Forbidden(f"only its registrant or an admin of {row.organisation} may do this to {reference}")
             return read_asset(row)
     raise _not_found(reference)
+
+
+def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
+    """The id of the translation that stands for a model. It is unfinished or has failed if no other is usable."""
+    if model.kind.noun != "model" or model.state not in COMPLETE:
+        return None
+    rows = connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}).all()
+    rows = sorted(rows, key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
+    return next((row.id for row in rows if is_offered(row.fields, caller)), None)
 
 
 def requester(job: Job, asset: Asset) -> Caller:

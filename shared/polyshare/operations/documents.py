@@ -8,7 +8,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import aliases, assets, files, idempotency, inbox_drops, jobs, parents
+from polyshare.catalogue.tables import aliases, assets, files, idempotency, inbox_drops, jobs, parents, requirements
 from polyshare.domain.assets import Kind
 
 _FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset")).order_by(files.c.position)
@@ -23,6 +23,7 @@ _LINKS = (
 )
 _MOVES = sa.select(aliases).where(aliases.c.asset == sa.bindparam("asset")).order_by(aliases.c.at)
 MOVE = ("alias", "removed", "by", "at", "id", "address", "sealed")  # fields of an alias move
+REQUIREMENT = ("alias", "dataset", "terms", "by", "at")  # fields of a change of an alias's requirement
 
 # Fields of a registration that remain after the asset is erased.
 PERMANENT = ("id", "kind", "organisation", "owner", "name", "version", "supersedes", "visibility", "created")
@@ -48,11 +49,13 @@ def registration_document(connection: sa.Connection, row: Asset) -> dict[str, An
 
 def erased_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
     """The journal document of an erased asset."""
+    required = sa.select(requirements).where(requirements.c.name == row.name, requirements.c.asset == row.id)
     return {
         **_permanent(row, links_of(connection, row)),  # its links are on the ledger anyway
         "files": [],
         "drop": drop_document(connection, row.id),  # prevents a new ingest of the same inbox files
         "aliases": [_only(move, *MOVE) for move in connection.execute(_MOVES, {"asset": row.id}).mappings()],
+        "requirements": [_only(change, *REQUIREMENT) for change in connection.execute(required).mappings()],
         "erased": row.erased,
         "outcome": row.outcome,
         "revoked": row.revoked,

@@ -16,9 +16,11 @@ from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, read_asset
 from polyshare.catalogue.tables import assets, grants, parents
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility
 
-PARTNER = "requested_by"  # field of a translation that another organisation requested
+PARTNER = "requested_by"  # field of a translation or an evaluation that another organisation requested
+REQUESTED_BY: sa.ColumnElement[str] = assets.c.fields[PARTNER].as_string()
 models, _links = assets.alias("models"), parents.alias("links")
 _IS_TRANSLATION = assets.c.kind == Kind.TRANSLATION
+_IS_EVALUATION = assets.c.kind == Kind.EVALUATION
 _TO_MODEL = sa.and_(_links.c.role == "model", _links.c.parent == models.c.id)
 
 
@@ -38,7 +40,7 @@ NOT_ERASED = assets.c.erased.is_(None) & ~its_model(models.c.erased.is_not(None)
 
 
 def readable(caller: Caller, now: float) -> sa.ColumnElement[bool]:
-    """An SQL condition: the caller has read access to the asset."""
+    """An SQL condition: the caller has read access to the asset. For evaluations, see `evaluation_rule`."""
     return _readable(caller.subject, list(caller.organisations), now)
 
 
@@ -54,11 +56,18 @@ def _readable(subject: Any, member: Any, now: Any) -> sa.ColumnElement[bool]:
 
     itself = admits(assets)
     alone = (~_IS_TRANSLATION | (assets.c.access == Access.OWN)) & itself
-    partner = assets.c.fields[PARTNER].as_string()  # one partner must not learn of another
-    concerns = sa.or_(assets.c.organisation.in_(member), partner.is_(None), partner.in_(member))
+    # One partner must not learn of another.
+    concerns = sa.or_(assets.c.organisation.in_(member), REQUESTED_BY.is_(None), REQUESTED_BY.in_(member))
     with_model = ((assets.c.access == Access.MODEL) | itself) & its_model(admits(models) | granted(models), concerns)
     mine = (assets.c.owner == subject) & assets.c.organisation.in_(member)
-    return sa.and_(assets.c.state.not_in(UNACKNOWLEDGED) | mine, alone | granted(assets) | with_model)
+    is_known = assets.c.state.not_in(UNACKNOWLEDGED) | mine
+    return sa.and_(~_IS_EVALUATION, is_known, alone | granted(assets) | with_model)
+
+
+def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> sa.ColumnElement[bool]:
+    """Conditions on `assets`, for the asset whose id is in a column of another table or alias."""
+    itself = sa.select(assets.c.id).where(assets.c.id == asset, *conditions).correlate(asset.table)
+    return itself.scalar_subquery().is_not(None)
 
 
 def granted_to(organisations: Any, now: Any) -> sa.ColumnElement[bool]:
@@ -90,7 +99,8 @@ def governable(caller: Caller, now: float) -> sa.ColumnElement[bool]:
     def has(role: Role) -> sa.ColumnElement[bool]:
         return assets.c.organisation.in_([name for name, actual in caller.organisations.items() if actual >= role])
 
-    registered = (assets.c.owner == caller.subject) & readable(caller, now)
+    is_own_evaluation = _IS_EVALUATION & REQUESTED_BY.is_(None)
+    registered = (assets.c.owner == caller.subject) & (readable(caller, now) | is_own_evaluation)
     return has(Role.ADMIN) | (has(Role.PUBLISHER) & (registered | its_model(models.c.owner == caller.subject)))
 
 

@@ -23,7 +23,7 @@ MAX_JSON = 16 * 1024 * 1024
 Arguments = Mapping[str, str | tuple[Path, str]]  # of a program: text, or a path and its name in the sandbox
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
 # Pinned as in training: hash seeds and thread counts change the results.
-_ENVIRON = {
+REPEATABLE = {
     "PYTHONHASHSEED": "0",
     "OMP_NUM_THREADS": "1",
     "OPENBLAS_NUM_THREADS": "1",
@@ -144,7 +144,7 @@ class Runs:
                 command += [f"--{name}={value}"]
         command += [*flags, "--out", _OUT]
         log = out.with_suffix(".log")
-        finished = self.execute(Run(environment, tuple(command), tuple(mounts), _ENVIRON, self.limits, log), ended)
+        finished = self.execute(Run(environment, tuple(command), tuple(mounts), REPEATABLE, self.limits, log), ended)
         if finished.status == "done" or ended():
             return
         message = untrusted_files.text(out / "failure", 4096) or untrusted_files.tail(log, 600) or finished.reason

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import enum
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
 import msgspec
 
-from polyshare.api import AssetDocument, RevokedDocument
+from polyshare.api import AssetDocument, ResultDocument, RevokedDocument
 from polyshare.domain.assets import Kind
-from polyshare.domain.metadata import Metadata
+from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.notebook_tables import table
+from polyshare.domain.scores import METRICS, OVERLAP
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.ledger.record import FAILED
@@ -57,6 +58,7 @@ DECLARED = " (declared at import, not proven)"  # in those of an imported model'
 SOURCES = "sources not revoked"
 ALIAS, ALIAS_SIGNED = "alias", "alias signed"
 FRESH = "fresh"
+_JOB_CLAIMS = {Kind.MODEL.label: "training", Kind.TRANSLATION.label: "agreement", Kind.EVALUATION.label: "scores"}
 _REGISTERED = ("document", "record", "contract", "block", "ledger")
 _RESULT = ("record", "block", "ledger", "result")
 _IDENTITY = ("files", "content", "document", "record", "contract", "block", "ledger", "result")
@@ -181,7 +183,7 @@ def _claims(report: Report) -> Iterator[Check]:
     if document is None:
         yield from report.checks
         return
-    is_job = document.kind in (Kind.MODEL.label, Kind.TRANSLATION.label)
+    is_job = document.kind in _JOB_CLAIMS
     files = _detail(report, "files") or "the files were not checked"
     yield _claim(report, "identity", _IDENTITY if is_job else _IDENTITY[:-1], files)
     at = minute(report.time or 0)
@@ -198,16 +200,17 @@ def _claims(report: Report) -> Iterator[Check]:
 
 
 def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
-    """The claim about a model's training or a translation's agreement. A dataset has none."""
+    """The claim about a training, a translation's agreement or an evaluation's scores. A dataset has none."""
     if document.result is not None and document.result.outcome == FAILED:
-        name = "training" if document.kind == Kind.MODEL.label else "agreement"
-        yield _unproven(_claim(report, name, _RESULT, "the job failed"))
+        yield _unproven(_claim(report, _JOB_CLAIMS.get(document.kind, "agreement"), _RESULT, "the job failed"))
     elif document.kind == Kind.MODEL.label:
         yield _claim(report, "training", _RESULT, "the platform ran it")
     elif document.kind == Kind.IMPORTED_MODEL.label:
         yield Check("training", Outcome.OPEN, "imported: the platform did not train it", needed=False)
     elif document.kind == Kind.TRANSLATION.label:
         yield _agreement(report, document)
+    elif document.kind == Kind.EVALUATION.label:
+        yield _claim(report, "scores", _RESULT, _scores(document))
 
 
 def _detail(report: Report, name: str) -> str:
@@ -249,10 +252,7 @@ def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
 
 def _agreement(report: Report, document: AssetDocument) -> Check:
     """The platform's comparison of a translation with its model. It is proven only without reservations."""
-    try:
-        measured = Metadata.from_json(document.result.metadata).values() if document.result else {}
-    except Invalid:
-        measured = {}
+    measured = _sealed(document.result)
     verdict = str(measured.get("agreement")).replace("_", " ")  # format 1 has underscores
     verdict = verdict.replace("agrees except", "agrees with exceptions (see certificate.json)")
     if measured.get("test_data") == "generated inputs only":
@@ -260,3 +260,21 @@ def _agreement(report: Report, document: AssetDocument) -> Check:
     detail = f"{verdict}; the compared outputs differ by at most {measured.get('max_absolute_difference')}"
     claim = _claim(report, "agreement", _RESULT, detail if "agreement" in measured else "unknown")
     return claim if verdict == "agrees" else _unproven(claim)
+
+
+def _scores(document: AssetDocument) -> str:
+    measured = _sealed(document.result)
+    values = {metric: measured.get(f"metric_{metric}") for metric in METRICS}
+    scores = [f"{metric} {value:.4f}" for metric, value in values.items() if isinstance(value, int | float)]
+    detail = f"{', '.join(scores)} on {measured.get('rows')} rows; the platform measured them"
+    if overlap := _sealed(document).get(OVERLAP):
+        detail += f"; the model was trained on {overlap}"
+    return detail
+
+
+def _sealed(holder: AssetDocument | ResultDocument | None) -> Mapping[str, Scalar]:
+    """The values of sealed metadata; none if they are malformed, which a check reports."""
+    try:
+        return Metadata.from_json(holder.metadata).values() if holder else {}
+    except Invalid:
+        return {}

@@ -43,14 +43,14 @@ class Steps:
     def check_document(self) -> bool:
         """Steps 2 to 5, which need no ledger. Returns whether the others can follow."""
         try:
-            self._packed = Record.decode(_kind(self.document.kind), bytes.fromhex(self.document.record))
+            self._packed = Record.decode(_kind(self.document.kind).definition, bytes.fromhex(self.document.record))
         except (Invalid, ValueError) as error:
             self.add("record", Outcome.REFUTED, f"the document's record is malformed: {error}")
             return False
         self._guard("content", self._content)
         self._guard("document", lambda: self._claims(self._packed))
         self._guard("record", lambda: self._record(self._packed))
-        if self._packed.kind != Kind.TRANSLATION:  # the registry makes them by itself
+        if _kind(self.document.kind) not in (Kind.TRANSLATION, Kind.EVALUATION):  # nobody else makes their files
             self._guard("signature", self._signature)
         self._guard(ALIAS, self._move)
         return self._contract(self._packed)
@@ -61,7 +61,7 @@ class Steps:
         try:
             state = read(self._address)
             if self._ledger(state):
-                if self._packed.kind in (Kind.MODEL, Kind.TRANSLATION):
+                if self._packed.kind.is_made_by_job:
                     self._guard("result", lambda: self._result(state))
                 digests = revocations(self._address, self._packed, read)
                 check, self.revoked = check_revocation(self.document, digests, state.block)
@@ -211,7 +211,7 @@ class Steps:
     def _ledger(self, state: AssetState) -> bool:
         assert self.pinned is not None
         record = bytes.fromhex(self.document.record)
-        expected = clone_code(self.pinned.definitions[_kind(self.document.kind)], record)
+        expected = clone_code(self.pinned.definitions[self._packed.kind], record)
         if not state.code:
             self.add("ledger", Outcome.OPEN, "the asset is not on the ledger yet")
         elif state.code != expected:

@@ -4,6 +4,7 @@ FUNCTIONS = (
     "register_dataset",
     "register_model",
     "translate",
+    "evaluate",
     "query_status",
     "fetch_asset",
     "prove",

@@ -20,6 +20,7 @@ from polyshare.catalogue.tables import jobs, outbox
 from polyshare.domain.assets import Caller, Role
 from polyshare.ports import Signed
 from tests.support.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
+from tests.support.scored_models import add_model, add_rows, evaluate
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, READER
 from tools import openapi
 
@@ -39,6 +40,7 @@ FOLLOWS = {  # events that each request creates
     ("register_model", "post"): [events.ASSET_REGISTERED, events.JOB_READY],
     ("register_model", "confirm_upload"): [events.ASSET_REGISTERED],
     ("translate", "post"): [events.ASSET_REGISTERED, events.JOB_READY],
+    ("evaluate", "post"): [events.ASSET_REGISTERED, events.JOB_READY],
     ("translate", "conform"): [events.ASSET_ATTESTED],
     ("govern", "cancel"): [events.JOB_CANCELLED, events.RESULT_RECORDED],
     ("govern", "revoke"): [events.ASSET_REVOKED],
@@ -83,7 +85,10 @@ def prepare(folder: Path, *, with_translations: bool = False) -> Prepared:
     assert http.call("query_status", "GET", f"/{classifier.id}").json["state"] == "trained"
     imported = world.imported(name="imported", metadata={"framework": "scikit-learn"}, trained_on=[digits.id])
     assert imported.name == "imported"
+    world.govern("require", classifier.id, {"alias": "production", "dataset": digits.id, "no_worse": ["f1"]}, ADMIN)
+    scored = add_model(world, name="scored")
     if with_translations:
+        evaluate(world, scored, add_rows(world))
         world.imported({"model.onnx": b"onnx"}, name="served")
         world.model(digits.id, name="translated", parameters={"framework": "scikit-learn"})
     world.settle()
@@ -108,7 +113,9 @@ def send(prepared: Prepared, function: str, name: str, example: Mapping[str, Any
     if name == "event":
         event = events.Event(body["type"], body["id"], body.get("subject", ""), body["data"])
         return http.event(function, event)
-    if "id" in values:
+    if (function, name) == ("evaluate", "get"):
+        values["id"] = http.world.get("evaluate", "/acme%2Fscored/evaluations").evaluations[0].id
+    elif "id" in values:
         values["id"] = prepared.upload[function]
     if "address" in values:
         values["address"] = http.call("prove", "GET", f"/{prepared.dataset}").json["address"]

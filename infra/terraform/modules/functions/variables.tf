@@ -52,6 +52,7 @@ variable "functions" {
     query_status     = { reaches = ["database", "issuer"], secrets = ["database"], concurrency = 100 }
     fetch_asset      = { reaches = ["broker", "database", "store", "issuer", "ledger"], seconds = 600 }
     translate        = { reaches = ["broker", "database", "store", "issuer", "registry"] }
+    evaluate         = { reaches = ["broker", "database", "store", "issuer", "registry"] }
     govern           = { reaches = ["broker", "database", "store", "issuer"] }
     catalogue        = { reaches = ["database", "issuer"], secrets = ["database"] }
     hf               = { reaches = ["broker", "database", "store", "issuer"], seconds = 600 }

@@ -2,8 +2,8 @@
 
 A training is place → fetch → run beside follow → publish. It survives the loss of any pod of ours: Argo repeats the
 step. If the run's pod is lost, publish uploads its checkpoints for the next attempt.
-An ingest is one step, `perform`; a translation is place → perform. The job and its token come in a Secret.
-Steps pass files to each other on the workflow's claim, in a folder that runs don't mount.
+An ingest is one step, `perform`; a translation or an evaluation is place → perform. The job and its token come in a
+Secret. Steps pass files to each other on the workflow's claim, in a folder that runs don't mount.
 Exit status: 0 continue; 3 this attempt has ended, or has reported its failure; anything else: repeat the step.
 """
 

@@ -22,6 +22,7 @@ from argo_workflows.models import IoArgoprojWorkflowV1alpha1WorkflowSpec as Work
 from argo_workflows.models import IoArgoprojWorkflowV1alpha1WorkflowTemplateRef as WorkflowTemplateRef
 from argo_workflows.models import ObjectMeta
 
+from polyshare.domain.assets import Action
 from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs.argo.kubernetes import SECRETS, WORKFLOWS, KubernetesApi
@@ -94,8 +95,9 @@ class ArgoRunner:
 
     def _workflow(self, name: str, labels: dict[str, str], job: Job) -> Workflow:
         """The workflow. It sets only what templateReferencing: Strict allows; the rest comes from its template."""
+        template = Action.TRANSLATE if job.action == Action.EVALUATE else job.action  # both have the same steps
         spec = WorkflowSpec(
-            workflow_template_ref=WorkflowTemplateRef(name=f"polyshare-{job.action}"),
+            workflow_template_ref=WorkflowTemplateRef(name=f"polyshare-{template}"),
             active_deadline_seconds=max(1, int(job.deadline - time.time())),
         )
         if int(job.requires.get("gpus", 0)) and self._gpu_types:

@@ -8,15 +8,16 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import Aliases, AliasMove, SetAlias, SignedMove
+from polyshare.api import Aliases, AliasMove, Require, SetAlias, SignedMove, Unrequire
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, Caller, Reference, check_alias
+from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import find, note
+from polyshare.operations.access import find, note, organisation_of
 from polyshare.operations.documents import MOVE
+from polyshare.operations.evaluations import requirements
 from polyshare.operations.governance.govern import governed
 from polyshare.operations.governance.moves import Move, lock_aliases, newest_move, seal
 from polyshare.operations.rule import readable
@@ -26,7 +27,7 @@ _MOST_MOVES = 1000
 
 
 def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> Aliases:
-    """Point an alias to this version. Idempotent. Raises Conflict if the version is not usable."""
+    """Point an alias to this version. Idempotent. Raises Conflict if it is unusable, or lacks required scores."""
     check_alias(body.alias)
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
@@ -51,6 +52,33 @@ def remove_alias(ports: Ports, caller: Caller, reference: str) -> Aliases:
         return _history(connection, caller, asset, ports.clock.now())
 
 
+def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Aliases:
+    """Let an alias of a model's name move only to versions with good scores. Raises Forbidden unless by an admin."""
+    check_alias(body.alias)
+    with ports.catalogue.transaction() as connection:
+        model = _administered(connection, caller, reference, ports.clock.now())
+        requirements.require(connection, ports, caller, model, body)
+        return _history(connection, caller, model, ports.clock.now())
+
+
+def unrequire(ports: Ports, caller: Caller, reference: str, body: Unrequire) -> Aliases:
+    """Remove requirements of an alias. Raises Forbidden unless by an admin."""
+    with ports.catalogue.transaction() as connection:
+        model = _administered(connection, caller, reference, ports.clock.now())
+        requirements.unrequire(connection, ports, caller, model, body)
+        return _history(connection, caller, model, ports.clock.now())
+
+
+def _administered(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
+    """Lock a named model of an organisation that the caller administers, and its aliases."""
+    model = governed(connection, caller, reference, now)
+    organisation_of(caller, model.organisation, role=Role.ADMIN)
+    if model.kind.noun != "model" or model.name is None:
+        raise Invalid(f"{reference} is not a model with a name: only the aliases of those can require scores")
+    lock_aliases(connection, model)
+    return model
+
+
 def list_aliases(ports: Ports, caller: Caller, reference: str) -> Aliases:
     """The alias history of a name, limited to versions readable by the caller. Raises NotFound."""
     now = ports.clock.now()
@@ -72,7 +100,8 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
         )
         for m in moves
     ]
-    return Aliases(found[:_MOST_MOVES], truncated=len(found) > _MOST_MOVES)
+    required = requirements.requirements_of(connection, asset) if caller.role(asset.organisation) else []
+    return Aliases(found[:_MOST_MOVES], truncated=len(found) > _MOST_MOVES, requirements=required)
 
 
 def restore(connection: sa.Connection, asset: Asset, move: Mapping[str, Any]) -> None:
@@ -98,6 +127,9 @@ def _move(
     if removed and (last is None or last.removed or last.asset != asset.id):
         raise NotFound(f"{alias} was moved or removed in the meantime: see polyshare alias list")
     now = ports.clock.now()
+    has_it = last is not None and last.asset == asset.id and not last.removed
+    if not has_it:
+        requirements.check_requirements(connection, caller, asset, alias, now)
     at = now if last is None else max(now, math.nextafter(last.at, math.inf))  # machines' clocks differ
     move = {"alias": alias, "removed": removed, "by": caller.subject, "at": at}
     move |= seal(connection, ports, asset, alias, removed=removed, signed=signed)

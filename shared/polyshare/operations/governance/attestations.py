@@ -20,7 +20,7 @@ from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import attestations, writes
 from polyshare.context import Ports
 from polyshare.domain import decoding
-from polyshare.domain.assets import COMPLETE, Caller, Kind, Role
+from polyshare.domain.assets import COMPLETE, Caller, Role
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.ledger.record import MOST_ATTESTATIONS
 from polyshare.operations import journal
@@ -114,8 +114,8 @@ def forget(connection: sa.Connection, asset: str) -> None:
 
 
 def _check(asset: Asset, reference: str) -> None:
-    if asset.kind not in (Kind.MODEL, Kind.TRANSLATION):
-        raise Invalid(f"{reference} is a {asset.kind.noun}: only trained models and translations have attestations")
+    if not asset.kind.is_made_by_job:
+        raise Invalid(f"{reference} is a {asset.kind.noun}: only the results of jobs have attestations")
     if asset.erased is not None:
         raise Erased(f"{reference} was erased")
     if asset.state not in COMPLETE:

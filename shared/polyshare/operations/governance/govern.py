@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
+from typing import Any
 
+import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import Audited, AuditLog, Grant, Grants, SetVisibility, Share, Unshare
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import assets, audit, grants
+from polyshare.catalogue.tables import assets, audit, evaluation_grants, grants
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Role, State, Visibility, check_name
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, State, Visibility, check_name
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
 from polyshare.operations.access import find_to_govern, note, organisation_of
+from polyshare.operations.evaluations.grants import GRANTED, grants_of
 from polyshare.operations.governance.following import pass_on, wider_translations
 from polyshare.operations.rule import models_of, standing
 
@@ -22,19 +26,24 @@ _PAGE = 100
 
 
 def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
-    """Grant an organisation read access to an asset."""
+    """Let an organisation read an asset, or only evaluate on a dataset. This replaces its earlier grant."""
     check_name(body.organisation, "organisation")
     now = ports.clock.now()
     if body.expires is not None and body.expires <= now:
         raise Invalid("the expiry of a grant must be in the future")
     with ports.catalogue.transaction() as connection:
-        asset = governed(connection, caller, reference, now)
-        key = (grants.c.asset == asset.id) & (grants.c.organisation == body.organisation)
-        connection.execute(grants.delete().where(key))
-        values = {"organisation": body.organisation, "by": caller.subject, "at": now, "expires": body.expires}
-        connection.execute(grants.insert().values(asset=asset.id, **values))
-        note(connection, caller, "share", asset, now, detail={"with": body.organisation, "expires": body.expires})
-        journal.append(connection, ports, asset.id, "share", values)
+        asset = _with_own_readers(connection, caller, reference, now)
+        change = "share"
+        values: dict[str, Any] = {"organisation": body.organisation, "by": caller.subject, "at": now}
+        values["expires"] = body.expires
+        detail: dict[str, Any] = {"with": body.organisation, "expires": body.expires}
+        if terms := body.evaluate_only:
+            _check_hidden(asset, reference, body.organisation)
+            change, values["terms"] = GRANTED, msgspec.to_builtins(terms)
+            detail |= {"evaluations": terms.evaluations, "least_rows": terms.least_rows, "columns": len(terms.columns)}
+        replace_grant(connection, asset.id, change, values)
+        note(connection, caller, change, asset, now, detail=detail)
+        journal.append(connection, ports, asset.id, change, values)
         pass_on(connection, ports, asset, older=True)
         return _grants(connection, caller, asset, now)
 
@@ -44,19 +53,32 @@ def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Gran
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = governed(connection, caller, reference, now)
-        key = (grants.c.asset == asset.id) & (grants.c.organisation == body.organisation)
-        if not connection.execute(grants.delete().where(key)).rowcount:
+        values = {"organisation": body.organisation}
+        if not replace_grant(connection, asset.id, "unshare", values):
             raise Conflict(f"{reference} is not shared with {body.organisation[:64]}")
         note(connection, caller, "unshare", asset, now, detail={"with": body.organisation})
-        journal.append(connection, ports, asset.id, "unshare", {"organisation": body.organisation})
+        journal.append(connection, ports, asset.id, "unshare", values)
         return _grants(connection, caller, asset, now)
+
+
+def replace_grant(connection: sa.Connection, asset: str, change: str, values: Mapping[str, Any]) -> bool:
+    """Apply a change of the journal. An organisation has one grant, of either kind. Returns whether it had one."""
+    removed = 0
+    for table in (grants, evaluation_grants):
+        same = table.c.asset == asset, table.c.organisation == values["organisation"]
+        removed += connection.execute(table.delete().where(*same)).rowcount
+    if change != "unshare":
+        table = evaluation_grants if change == GRANTED else grants
+        columns = {column.name: values[column.name] for column in table.c if column.name != "asset"}
+        connection.execute(table.insert().values(asset=asset, **columns))
+    return bool(removed)
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
     """A translation then keeps this visibility, unless it is that of its model and not public."""
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
-        asset = governed(connection, caller, reference, now)
+        asset = _with_own_readers(connection, caller, reference, now)
         narrows = asset.visibility.exceeds(body.visibility)
         values: dict[str, str | None] = {"visibility": body.visibility}
         if model := models_of(connection, [asset]).get(asset.id):
@@ -112,6 +134,23 @@ def locked(connection: sa.Connection, caller: Caller, reference: str, now: float
     return find_to_govern(connection, caller, asset.id, now)
 
 
+def _with_own_readers(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
+    """As `governed`. Raises Invalid for an evaluation: one side alone must not publish its scores."""
+    asset = governed(connection, caller, reference, now)
+    if asset.kind == Kind.EVALUATION:
+        raise Invalid("an evaluation has the readers of both its model and its dataset: share or publish those")
+    return asset
+
+
+def _check_hidden(asset: Asset, reference: str, partner: str) -> None:
+    """Raises Invalid unless a grant to evaluate would keep the asset from the partner."""
+    if asset.kind != Kind.DATASET:
+        raise Invalid(f"{reference} is a {asset.kind.noun}: only datasets can be shared for evaluations")
+    is_member = partner == asset.organisation and asset.visibility == Visibility.ORGANISATION
+    if is_member or asset.visibility == Visibility.PUBLIC:
+        raise Invalid(f"{partner} can read {reference} by its visibility: narrow that first, with polyshare visibility")
+
+
 def _grants(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> Grants:
     rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation)).all()
     return Grants(
@@ -119,4 +158,5 @@ def _grants(connection: sa.Connection, caller: Caller, asset: Asset, now: float)
         [Grant(row.organisation, row.by, row.at, row.expires) for row in rows],
         follows=models_of(connection, [asset])[asset.id].id if asset.access == Access.MODEL else None,
         wider_translations=wider_translations(connection, asset, now),
+        evaluate_only=grants_of(connection, asset.id),
     )

@@ -13,6 +13,7 @@ from polyshare.catalogue.tables import aliases, assets, audit, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller
 from polyshare.operations.access import find_to_govern
+from polyshare.operations.evaluation_rule import reads_evaluation
 from polyshare.operations.rule import governable, readable, standing
 
 _MOST_LISTED = 1000
@@ -22,7 +23,7 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
     """Changes nothing. Raises NotFound, and Forbidden unless the caller can govern the asset."""
     now = ports.clock.now()
     governs = governable(caller, now)
-    known = governs | readable(caller, now)
+    known = governs | readable(caller, now) | reads_evaluation(caller, now)
     with ports.catalogue.reading() as connection:
         asset = find_to_govern(connection, caller, reference, now)
         affected = family(asset.id)

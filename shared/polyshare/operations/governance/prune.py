@@ -14,10 +14,11 @@ import sqlalchemy as sa
 from polyshare.api import Prune, Pruned, PrunedVersion
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.jobs import UNFINISHED
-from polyshare.catalogue.tables import assets, files, grants, jobs, parents
+from polyshare.catalogue.tables import assets, evaluation_grants, files, grants, jobs, parents, requirements
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Reference, State, Visibility
+from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, State, Visibility
 from polyshare.errors import Forbidden, Invalid, NotFound
+from polyshare.operations.evaluations.requirements import HOLDS
 from polyshare.operations.governance.impact import current_aliases
 from polyshare.operations.governance.recall import begin_erasure, end_erasure
 from polyshare.operations.rule import governable, readable
@@ -143,6 +144,9 @@ def _needed(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[st
     has_child = has_child.where(link.c.role != "model", child.c.erased.is_(None), ~was_abandoned)
     for asset in connection.scalars(ids.where(has_child.where(link.c.parent == assets.c.id).exists())):
         yield asset, "source of another asset"
+    for asset in connection.scalars(sa.select(requirements.c.dataset).where(requirements.c.dataset.in_(ids), HOLDS)):
+        yield asset, "an alias requires an evaluation on it"
+    has_child = has_child.where(child.c.kind != Kind.EVALUATION)  # else no evaluated model could be pruned
     translated = sa.select(parents.c.parent).where(parents.c.parent.in_(ids), parents.c.role == "model")
     for asset in connection.scalars(translated.where(has_child.where(link.c.parent == parents.c.asset).exists())):
         yield asset, "its translation is the source of another asset"
@@ -153,9 +157,10 @@ def _newest_for_some(
 ) -> Iterator[tuple[str, str]]:
     """The versions that the plain name means to somebody: a private draft doesn't replace a published version."""
     partners = defaultdict(list)
-    valid = grants.c.expires.is_(None) | (grants.c.expires > now)
-    for grant in connection.execute(sa.select(grants).where(grants.c.asset.in_(ids), valid)):
-        partners[grant.asset].append(f"the organisation {grant.organisation}")
+    for table, use in ((grants, ""), (evaluation_grants, ", which evaluates on it")):
+        valid = table.c.expires.is_(None) | (table.c.expires > now)
+        for grant in connection.execute(sa.select(table).where(table.c.asset.in_(ids), valid)):
+            partners[grant.asset].append(f"the organisation {grant.organisation}{use}")
     served: set[str] = set()
     for one in versions:
         if not one.is_usable:

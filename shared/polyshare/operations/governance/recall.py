@@ -10,9 +10,9 @@ from polyshare.catalogue import outbox, search
 from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, get_asset
 from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import assets, grants, jobs, stages, writes
+from polyshare.catalogue.tables import assets, evaluation_grants, grants, jobs, stages, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Reference
 from polyshare.domain.migrated import is_address
 from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.record import revocation_digest
@@ -163,11 +163,12 @@ def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset
 
 def forget(connection: sa.Connection, asset: Asset, now: float) -> None:
     """Mark an asset as erased, and delete its metadata from the catalogue."""
-    request = {"erased": True} if asset.kind in (Kind.MODEL, Kind.TRANSLATION) else None  # shows that there was one
+    request = {"erased": True} if asset.kind.is_made_by_job else None  # shows that there was one
     mine = assets.update().where(assets.c.id == asset.id)
     connection.execute(mine.values(erased=now, erase_again=now, request=request, **ERASED_COLUMNS))
     connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
-    connection.execute(grants.delete().where(grants.c.asset == asset.id))
+    for table in (grants, evaluation_grants):
+        connection.execute(table.delete().where(table.c.asset == asset.id))
     attestations.forget(connection, asset.id)
     search.forget(connection, asset.id)
     details = stages.update().where(stages.c.asset == asset.id, stages.c.stage != "revoked")

@@ -19,6 +19,7 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.sizing import fit
+from polyshare.operations.evaluation_rule import partner_of_evaluation
 from polyshare.operations.jobs.requests import readable_inputs
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.registration import job_limits
@@ -139,7 +140,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -
     count = sum(int(Metadata.from_json(one).values().get("files") or 0) for one in connection.scalars(sealed))
     copies = 4 if row.action is Action.TRANSLATE else 1  # of the model, in each format that it goes through
     needs = {
-        "organisation": asset.organisation,
+        "organisation": partner_of_evaluation(asset) or asset.organisation,
         "gpus": str(limits.gpus),
         "gpu_type": request.get("gpu_type", ""),
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),

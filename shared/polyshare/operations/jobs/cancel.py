@@ -20,7 +20,7 @@ from polyshare.operations.uploads.lifecycle import drop
 
 
 def cancel(ports: Ports, caller: Caller, reference: str) -> str:
-    """Cancel an upload, an ingest, a training or a translation; returns the asset's id.
+    """Cancel an upload, an ingest, a training, a translation or an evaluation; returns the asset's id.
 
     The asset fails; its reason says who cancelled it. A running training first saves its work: see `is_stopping`.
     Raises Conflict if it is finished.

@@ -26,8 +26,10 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
+from polyshare.jobs import evaluation
 from polyshare.jobs.channels import CODE, channel_files, shadowed
 from polyshare.operations.access import note_reader, requester
+from polyshare.operations.evaluation_rule import evaluable, partner_of_evaluation
 from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.stopping import last_stage, stop_reason
 from polyshare.operations.registration import job_limits
@@ -48,7 +50,8 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         _advance(connection, ports, row, asset, "started")
         inputs = [] if row.action is Action.INGEST else readable_inputs(connection, row, asset, ports.clock.now())
         for parent, _ in inputs:
-            if is_first and parent.visibility != Visibility.PUBLIC:
+            is_read = parent.kind != Kind.DATASET or partner_of_evaluation(asset) is None
+            if is_first and is_read and parent.visibility != Visibility.PUBLIC:
                 note_reader(connection, requester(row, asset), parent, ports.clock.now(), job=job, **{"for": asset.id})
         channels = channels_of(connection, ports, row, asset)
         left_out = _shadowed(connection, inputs)
@@ -81,6 +84,8 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         document.gate = document.verifier = request["gate"]
         options = "opset", "dtype", "example", "file", "max_loss"
         document.translate = {name: request[name] for name in options if name in request}
+    if row.action is Action.EVALUATE:
+        document.evaluate = {name: request[name] for name in ("parameters", *evaluation.OPTIONS)}
     return document
 
 
@@ -172,11 +177,14 @@ def inputs_of(request: Mapping[str, Any]) -> dict[str, str]:
 def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: float) -> list[tuple[Asset, str]]:
     """A job's input assets with their roles.
 
-    Raises Erased if one was erased, Forbidden if the caller who registered the job lost read access to one.
+    Raises Erased if one was erased, Forbidden if the caller who registered the job lost access to one.
     """
+    has_access = readable(requester(row, asset), now)
+    if partner := partner_of_evaluation(asset):
+        has_access |= evaluable([partner], now)
     linked: list[sa.Row[Any]] = list(
         connection.execute(
-            sa.select(*assets.c, parents.c.role, readable(requester(row, asset), now).label("readable"))
+            sa.select(*assets.c, parents.c.role, has_access.label("readable"))
             .join(parents, parents.c.parent == assets.c.id)
             .where(parents.c.asset == asset.id)
             .order_by(parents.c.position)
@@ -206,7 +214,7 @@ def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset)
             report = _items(connection, parent.id, "report")
             channels[role] = [item for item in report if item["path"].startswith(SAVED_CHECKPOINTS)]
             continue
-        items = _items(connection, parent.id, "result" if parent.kind in (Kind.MODEL, Kind.TRANSLATION) else "content")
+        items = _items(connection, parent.id, "result" if parent.kind.is_made_by_job else "content")
         if any(item["path"] == LIST for item in items):
             channels[role] = items
             continue

@@ -20,7 +20,7 @@ from polyshare.catalogue.jobs import STARTED, Job, JobState, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import files, jobs, stages, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import Action, State
+from polyshare.domain.assets import COMPLETED_STATE, Action, State
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
@@ -42,8 +42,6 @@ from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import collect, drop
 from polyshare.operations.webhooks.queue import announce
 from polyshare.ports import Bucket, Result
-
-_END = {Action.TRAIN: State.TRAINED, Action.TRANSLATE: State.TRANSLATED}  # jobs report the state's name as outcome
 
 
 class _Replaced(Exception):
@@ -82,7 +80,7 @@ def complete(ports: Ports, job: str, token: str, body: CompleteJob) -> None:
             _accept_failure(ports, row, asset, body, digest)
         elif row.action is Action.INGEST and body.outcome == "ingested":
             _accept_ingest(ports, row, asset, body, digest)
-        elif row.action in _END and body.outcome == _END[row.action]:
+        elif body.outcome == COMPLETED_STATE.get(asset.kind):  # jobs report the name of the state
             _accept_result(ports, row, asset, body, digest)
         else:
             raise Invalid(f"a job to {row.action} can't have the outcome {body.outcome[:50]!r}")
@@ -135,7 +133,7 @@ def finish(ports: Ports, job: str) -> None:
         mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(("result", "report")))
         rows = connection.execute(mine).mappings()
         journal.append(connection, ports, asset.id, "result", result_document(asset, rows))
-        end = State.FAILED if asset.outcome == FAILED else _END[row.action]
+        end = State.FAILED if asset.outcome == FAILED else COMPLETED_STATE[asset.kind]
         move_asset(connection, asset.id, end)
         move_job(connection, job, JobState.FAILED if end == State.FAILED else JobState.DONE)
         connection.execute(stages.insert().values(asset=asset.id, stage=end, at=ports.clock.now(), detail=asset.reason))

@@ -43,12 +43,18 @@ PARTS = {"main": ("content", "result"), "source": ("source",), "report": ("repor
 
 def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
     """The document that verifies an asset. Raises as `find_content`."""
-    now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset, alias = _find_with_move(connection, caller, reference, now, allow_revoked)
-        listed = _files(connection, asset.id)
-        family = ancestry(connection, caller, asset, now)
-        attestations = attestations_of(connection, asset.id)
+        asset, alias = _find_with_move(connection, caller, reference, ports.clock.now(), allow_revoked)
+        return document_of(connection, ports, caller, asset, alias)
+
+
+def document_of(
+    connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, alias: AliasDocument | None = None
+) -> AssetDocument:
+    """The document of an asset that `check_content` accepts. The caller's access decides only about its ancestors."""
+    listed = _files(connection, asset.id)
+    family = ancestry(connection, caller, asset, ports.clock.now())
+    attestations = attestations_of(connection, asset.id)
     sealed, (record, address) = asset.sealed, asset.on_ledger
     content = _content(sealed.salt, sealed.content_root, listed["content"])
     request = asset.request

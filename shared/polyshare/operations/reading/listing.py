@@ -18,13 +18,18 @@ from polyshare.catalogue.tables import assets, field_values, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name
 from polyshare.domain.conditions import read_conditions
-from polyshare.domain.metadata import EXAMPLE, PURPOSE
+from polyshare.domain.metadata import DATA_REPORT, EXAMPLE, PURPOSE, Metadata
 from polyshare.errors import Invalid
 from polyshare.operations.reading.overview import Condition, View
 from polyshare.operations.rule import NOT_ERASED, readable, standing, ways_to_read
 
 MAX_PAGE = 100
+KINDS = [kind.label for kind in Kind if kind != Kind.EVALUATION]  # evaluations have lists of their own
 _FEW_NAMES = 500
+_INCOMPARABLE = (
+    "these scores were measured on different rows, or stated by their registrants, so their order can mislead. "
+    "To compare models on one dataset, use polyshare evaluate and polyshare leaderboard"
+)
 _EVERYTHING = View()
 
 
@@ -82,11 +87,12 @@ def listing(
     with ports.catalogue.reading() as connection:
         rows = find_assets(connection, query)
         listed = _describe(connection, caller, rows[:size], [*field_names, *show], now)
+        notice = _INCOMPARABLE if by and _mixes_test_sets(connection, rows[:size], by) else None
 
     if len(rows) <= size:
-        return Listing(listed, None)
+        return Listing(listed, None, notice=notice)
     if by or view.by:
-        return Listing(listed, None, truncated=True)
+        return Listing(listed, None, truncated=True, notice=notice)
     return Listing(listed, _cursor(rows[size - 1]))
 
 
@@ -94,8 +100,8 @@ def _named(kind: str, organisation: str, name: str) -> list[Condition]:
     """The conditions for those of the arguments that are not empty. Raises Invalid."""
     conditions = []
     if kind:
-        if kind.upper() not in Kind.__members__:
-            raise Invalid(f"unknown kind {kind[:50]!r}; supported: {', '.join(k.label for k in Kind)}")
+        if kind.lower() not in KINDS:
+            raise Invalid(f"unknown kind {kind[:50]!r}; supported: {', '.join(KINDS)}")
         conditions.append(assets.c.kind == Kind[kind.upper()])
     if organisation:
         conditions.append(assets.c.organisation == check_name(organisation, "organisation"))
@@ -151,6 +157,26 @@ def _describe(
     models = _translated_models(connection, caller, page, now)
     fields = search.shown(connection, page, field_names) if field_names else {}
     return [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
+
+
+def _mixes_test_sets(connection: sa.Connection, page: Sequence[Asset], name: str) -> bool:
+    """Whether the name is that of a score, and the platform did not measure all of them on the same rows."""
+    scored = search.with_score(connection, page, name)
+    if len(scored) < 2:
+        return False
+    return len({_test_set(one) for one in page if one.id in scored}) > 1
+
+
+def _test_set(model: Asset) -> object:
+    """A value that is equal for trainings that were scored on the same rows."""
+    if model.request is None or model.result_metadata is None:
+        return model.id
+    report = str(Metadata.from_json(model.result_metadata).values().get(DATA_REPORT, "")).splitlines()
+    chosen_rows = [line for line in report if line.startswith(("target:", "rows:", "validation:"))]
+    if not chosen_rows:  # the registrant's own code
+        return model.id
+    inputs = model.request["inputs"]
+    return inputs.get("test") or (inputs.get("dataset"), inputs.get("train"), *chosen_rows)
 
 
 def _matches(ports: Ports, q: str) -> Condition:

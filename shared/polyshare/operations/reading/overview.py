@@ -14,7 +14,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
 from polyshare.errors import Invalid
 from polyshare.operations.governance.impact import current_aliases
-from polyshare.operations.rule import NOT_ERASED, its_model, models
+from polyshare.operations.rule import NOT_ERASED, its_model, meets, models
 
 Condition = sa.ColumnElement[bool]
 _METRIC = "metric_"
@@ -55,11 +55,11 @@ class View:
         if self.per_name:
             later = assets.alias("later")
             same = later.c.organisation == assets.c.organisation, later.c.name == assets.c.name
-            matches = _meets(later, *wanted, *found, is_readable, NOT_ERASED)
+            matches = meets(later.c.id, *wanted, *found, is_readable, NOT_ERASED)
             newer = sa.select(later.c.id).where(*same, later.c.version > assets.c.version, matches).correlate(assets)
             found.append(newer.limit(1).scalar_subquery().is_(None))
         if not self.translations:
-            found.append(~its_model(_meets(models, is_readable)))
+            found.append(~its_model(meets(models.c.id, is_readable)))
         return found
 
 
@@ -88,9 +88,3 @@ def summaries(ports: Ports, shown: Sequence[Listed | Status]) -> dict[str, Summa
         for row in sorted(current_aliases(connection, ids), key=lambda row: row.alias):
             found[row.asset].aliases.append(row.alias)
     return found
-
-
-def _meets(row: sa.FromClause, *conditions: Condition) -> Condition:
-    """Conditions on `assets`, for an alias of it: in the subquery, `assets` is that row."""
-    itself = sa.select(assets.c.id).where(assets.c.id == row.c.id, *conditions).correlate(row)
-    return itself.scalar_subquery().is_not(None)

@@ -62,7 +62,7 @@ def contract(ports: Ports, caller: Caller, reference: str) -> ContractState:
         raise Conflict(f"{reference} is {asset.state}: it has no contract yet")
     state = ports.ledger().asset(bytes.fromhex(asset.address[2:]))
     root = trust_root(ports.settings.trust_root)
-    known = state.code == clone_code(root.definitions[asset.kind], asset.record)
+    known = state.code == clone_code(root.definitions[asset.kind.definition], asset.record)
     answer = ContractState(
         id=asset.id,
         kind=asset.kind.label,
@@ -72,7 +72,7 @@ def contract(ports: Ports, caller: Caller, reference: str) -> ContractState:
         block=state.block,
     )
     if known:
-        record = Record.decode(asset.kind, asset.record)
+        record = Record.decode(asset.kind.definition, asset.record)
         answer.schema = asset.record[0]
         answer.commitment = record.commitment.hex()
         answer.metadata_root = record.metadata_root.hex()

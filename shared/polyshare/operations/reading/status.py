@@ -11,16 +11,15 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
+from polyshare.domain.assets import Action, Caller, Kind, Role
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
-from polyshare.operations.access import find
+from polyshare.operations.access import chosen_translation, find
 from polyshare.operations.governance.erasure import ERASURE_COMPLETE, has_stage
-from polyshare.operations.rule import BY_READER, is_offered, readable, reader, translates
+from polyshare.operations.rule import readable, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _MOST_JOBS = 1000
-_ENDS = (*COMPLETE, State.FAILED)
 
 
 # Built once: SQLAlchemy takes as long to build a statement as to run it, and clients poll the status.
@@ -45,12 +44,6 @@ _POSITION = sa.select(_PLACES.c.place).where(_PLACES.c.id == sa.bindparam("job")
 _ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
 _ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
 _REVOKED_SOURCE = sa.select(assets.c.id).where(assets.c.id.in_(_ABOVE.select()), assets.c.revoked.is_not(None)).limit(1)
-_TRANSLATIONS = (
-    sa.select(assets.c.id, assets.c.fields)
-    .where(translates([_MINE]), BY_READER)
-    .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
-    .order_by(assets.c.created.desc())
-)
 _REJECTED = sa.select(writes.c.row).where(writes.c.asset == _MINE, writes.c.state == "rejected")
 _REPORT = sa.select(files.c.path).where(files.c.asset == _MINE, files.c.part == "report").limit(1)
 
@@ -62,7 +55,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         mine = {"asset": asset.id}
         rows = connection.execute(_STAGES, mine).all()
         job = connection.execute(_JOB, mine).first()
-        translation = _translation(connection, caller, asset, ports.clock.now())
+        translation = chosen_translation(connection, caller, asset, ports.clock.now())
         sources_revoked = asset.kind != Kind.DATASET and connection.scalar(_REVOKED_SOURCE, mine) is not None
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         rejected = connection.execute(_REJECTED, mine).first()
@@ -82,7 +75,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         address=asset.address,
         anchored=asset.anchored is not None,
         result_anchored=asset.result_anchored is not None,
-        finished=rejected is not None or _is_finished(asset),
+        finished=rejected is not None or asset.is_finished,
         reason=asset.reason,
         report=report is not None,
         position=position,
@@ -132,24 +125,7 @@ def queue(ports: Ports, caller: Caller) -> Queue:
     return Queue(jobs_shown, truncated=len(rows) > _MOST_JOBS)
 
 
-def _translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
-    if model.kind.noun != "model" or model.state not in COMPLETE:
-        return None
-    rows = connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}).all()
-    rows = sorted(rows, key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
-    return next((row.id for row in rows if is_offered(row.fields, caller)), None)
-
-
 def _is_erasure_complete(connection: sa.Connection, asset: Asset) -> bool:
     complete = has_stage(assets.c.id, ERASURE_COMPLETE)
     forms = assets.c.id == asset.id, translates([asset.id])
     return not any(connection.scalar(sa.select(assets.c.id).where(form, ~complete).limit(1)) for form in forms)
-
-
-def _is_finished(asset: Asset) -> bool:
-    if asset.state not in _ENDS:
-        return False
-    if asset.state == State.FAILED and asset.record is None:
-        return True
-    awaits_result = asset.request is not None and asset.erased is None  # an erased result can't be written again
-    return asset.anchored is not None and (not awaits_result or asset.result_anchored is not None)

@@ -22,7 +22,9 @@ from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State
 from polyshare.errors import Erased, Invalid
 from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
-from polyshare.operations.reading.fetch_asset import document
+from polyshare.operations.access import check_content
+from polyshare.operations.reading.fetch_asset import document_of
+from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
 from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import AssetState
@@ -190,7 +192,7 @@ def _ledger_problems(ports: Ports, asset: Asset, read: Callable[[bytes], AssetSt
     """What the ledger has lost, and revocations that the catalogue hides."""
     record, address = asset.on_ledger
     state = read(bytes.fromhex(address[2:]))
-    definition = trust_root(ports.settings.trust_root).definitions[asset.kind]
+    definition = trust_root(ports.settings.trust_root).definitions[asset.kind.definition]
     if asset.anchored is not None and state.code != clone_code(definition, record):
         yield "the ledger lacks its record"
         return
@@ -206,7 +208,11 @@ def _refuted_claims(ports: Ports, asset: Asset, read: Callable[[bytes], AssetSta
     """What `polyshare verify` would refute of the asset's document."""
     registrant = Caller(asset.owner, {asset.organisation: Role.ADMIN})
     try:
-        steps = Steps(document(ports, registrant, asset.id), [], trust_root(ports.settings.trust_root))
+        with ports.catalogue.reading() as connection:
+            (current,) = standing(connection, registrant, [get_asset(connection, asset.id)])
+            check_content(current, asset.id, allow_revoked=True)
+            document = document_of(connection, ports, registrant, current)
+        steps = Steps(document, [], trust_root(ports.settings.trust_root))
     except Erased:  # with its model
         return []
     except (Invalid, msgspec.ValidationError) as error:

@@ -16,9 +16,9 @@ from polyshare import events
 from polyshare.catalogue import outbox, search
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import JobState, add_job
-from polyshare.catalogue.tables import assets, files, grants, idempotency, inbox_drops, parents, stages
+from polyshare.catalogue.tables import assets, files, idempotency, inbox_drops, parents, stages
 from polyshare.context import Ports
-from polyshare.domain.assets import Access, Action, Kind, State
+from polyshare.domain.assets import COMPLETED_STATE, Access, Action, Kind, State
 from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
@@ -28,15 +28,15 @@ from polyshare.ledger.record import COMPLETED, FAILED, result_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
 from polyshare.operations.documents import PERMANENT
+from polyshare.operations.evaluations import grants, requirements
 from polyshare.operations.governance import aliases, attestations, moves
 from polyshare.operations.governance.following import restore_visibilities
+from polyshare.operations.governance.govern import replace_grant
 from polyshare.operations.governance.recall import REGISTRY, forget, queue_revocation
 from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.registration.register import queue_registration
 from polyshare.operations.registration.translations import was_translated
 from polyshare.ports import AssetState
-
-_MADE_BY_JOBS = (Kind.MODEL, Kind.TRANSLATION)
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +125,8 @@ def _restore(
     row = get_asset(connection, asset)
     for move in registration.get("aliases", ()):
         aliases.restore(connection, row, move)
+    for change in registration.get("requirements", ()):
+        requirements.restore(connection, row, change)
     for change in changes:
         _replay(connection, row, change)
 
@@ -146,17 +148,17 @@ def _erased_values(registration: Mapping[str, Any], result_anchored: float | Non
     """The columns of an erased asset. Its document also has the outcome and the revocation."""
     values = {name: registration[name] for name in ("revoked", "revocation_reason", "outcome")}
     values |= {"state": State.REGISTERED, "fields": {}}
-    if registration["kind"] in _MADE_BY_JOBS:
+    if Kind(registration["kind"]).is_made_by_job:
         values["request"] = {"erased": True}
         values["result_anchored"] = result_anchored
-        values["state"] = State.FAILED if registration["outcome"] == FAILED else _end(registration["kind"])
+        values["state"] = State.FAILED if registration["outcome"] == FAILED else COMPLETED_STATE[registration["kind"]]
     return values
 
 
 def _content_values(registration: Mapping[str, Any]) -> dict[str, Any]:
     """The columns of an asset that is not erased, before it has a result."""
     return {
-        "state": State.QUEUED if registration["kind"] in _MADE_BY_JOBS else State.REGISTERED,
+        "state": State.QUEUED if Kind(registration["kind"]).is_made_by_job else State.REGISTERED,
         "salt": bytes.fromhex(registration["salt"]),
         "content_root": bytes.fromhex(registration["content_root"]),
         "fields": _fields(registration["metadata"]),
@@ -219,7 +221,7 @@ def _result_values(
     registration: Mapping[str, Any], result: Mapping[str, Any], anchored: float | None
 ) -> dict[str, Any]:
     return {
-        "state": _end(registration["kind"]) if result["outcome"] == COMPLETED else State.FAILED,
+        "state": COMPLETED_STATE[registration["kind"]] if result["outcome"] == COMPLETED else State.FAILED,
         "outcome": result["outcome"],
         "reason": result["reason"],
         "result_salt": bytes.fromhex(result["salt"]),
@@ -231,22 +233,12 @@ def _result_values(
     }
 
 
-def _end(kind: int) -> State:
-    return State.TRAINED if kind == Kind.MODEL else State.TRANSLATED
-
-
 def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) -> None:
     asset = row.id
     mine = assets.update().where(assets.c.id == asset)
     match change["change"]:
-        case "share":
-            key = (grants.c.asset == asset) & (grants.c.organisation == change["organisation"])
-            connection.execute(grants.delete().where(key))
-            grant = {name: change[name] for name in ("organisation", "by", "at", "expires")}
-            connection.execute(grants.insert().values(asset=asset, **grant))
-        case "unshare":
-            key = (grants.c.asset == asset) & (grants.c.organisation == change["organisation"])
-            connection.execute(grants.delete().where(key))
+        case "share" | "unshare" | grants.GRANTED:
+            replace_grant(connection, asset, change["change"], change)
         case "visibility":
             access = change.get("access", Access.OWN) if row.kind == Kind.TRANSLATION else None
             connection.execute(mine.values(visibility=change["visibility"], access=access))
@@ -254,6 +246,8 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
             note(connection, REGISTRY, "visibility", row, change["at"], detail=detail)  # the inbox looks for it
         case "alias":
             aliases.restore(connection, row, change)
+        case requirements.REQUIRED:
+            requirements.restore(connection, row, change)
         case moves.RECORDED:
             moves.restore_record(connection, row, change)
         case "attest":

@@ -5,7 +5,7 @@ A repeated declaration with the same idempotency key continues the first one.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from hashlib import sha256
 from typing import Any
@@ -73,6 +73,7 @@ class Declaration:
     supersedes: str | None = None  # id of the only version that it may follow; empty: it must be the first
     inline: Mapping[str, bytes] = field(default_factory=dict)  # path → bytes of the files in the request
     stored: Mapping[str, str] = field(default_factory=dict)  # path → blob key of checked files that were sent before
+    admit: Callable[[sa.Connection], None] | None = None  # replaces the check of the caller's role in the organisation
 
 
 def manifest_of(listed: Sequence[File]) -> Manifest:
@@ -101,7 +102,8 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
     """
     registration = declaration.registration
     organisation = registration.organisation
-    if organisation is None or declaration.kind != Kind.TRANSLATION:  # partners can request translations too
+    is_for_partners = declaration.kind == Kind.TRANSLATION or declaration.admit is not None
+    if organisation is None or not is_for_partners:
         organisation = organisation_of(caller, organisation)
     name = _name_of(registration.name, organisation)
     check_metadata(registration.metadata)
@@ -134,6 +136,8 @@ def _begin(
 ) -> list[str]:
     """Store a declaration; returns the paths to upload."""
     asset, organisation, now = values["id"], values["organisation"], values["created"]
+    if declaration.admit:
+        declaration.admit(connection)
     if declaration.reserved:
         redeem(connection, declaration.reserved)
     if values["name"] is not None:
@@ -227,6 +231,8 @@ def usable_parent(
     allow_failed: bool = False,
 ) -> Asset:
     parent = find(connection, caller, reference, now)
+    if parent.kind == Kind.EVALUATION:
+        raise Invalid(f"{reference} is an evaluation, which can't be the source of another asset")
     if kind is not None and parent.kind != kind:
         raise Invalid(f"{reference} is a {parent.kind.noun}, not a {kind.noun}")
     check_content(parent, reference, allow_revoked=True)

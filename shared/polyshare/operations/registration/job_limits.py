@@ -6,26 +6,33 @@ from collections.abc import Collection
 
 import sqlalchemy as sa
 
-from polyshare.api import RegisterModel, Translate
+from polyshare.api import Evaluate, RegisterModel, Translate
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.domain.assets import Action, Kind
 from polyshare.errors import Invalid
 from polyshare.jobs import sizing
 from polyshare.settings import Settings
 
+_JOBS = {
+    RegisterModel: (Action.TRAIN, "a training"),
+    Translate: (Action.TRANSLATE, "a translation"),
+    Evaluate: (Action.EVALUATE, "an evaluation"),
+}
 _UNCOMPRESSED = ("csv", "tsv", "txt", "json", "jsonl", "ndjson", "npy")
 _EXPANSION = 10  # assumed for a dataset's other files: gzip, zip, Parquet, xlsx, images, and packs of them
 
 
 def requested(
-    connection: sa.Connection, settings: Settings, body: RegisterModel | Translate, inputs: Collection[str]
+    connection: sa.Connection, settings: Settings, body: RegisterModel | Translate | Evaluate, inputs: Collection[str]
 ) -> dict[str, float]:
     """The limits in a job's request: the caller's, else the operator's. Raises Invalid above the operator's maxima."""
-    is_training = isinstance(body, RegisterModel)
-    allowed = maxima(settings, Action.TRAIN if is_training else Action.TRANSLATE)
+    action, job = _JOBS[type(body)]
+    allowed = maxima(settings, action)
     seconds = settings.job_seconds or _estimate(connection, inputs)["wall_seconds"]
     chosen: dict[str, float] = {"wall_seconds": min(seconds, allowed.get("wall_seconds", seconds))}
-    wanted = {"wall_seconds": body.seconds, "memory_bytes": body.memory, "disk_bytes": body.disk}
+    wanted = {"wall_seconds": body.seconds, "memory_bytes": body.memory}
+    if not isinstance(body, Evaluate):
+        wanted["disk_bytes"] = body.disk
     if isinstance(body, RegisterModel):
         chosen |= settings.job_limits
         wanted |= {"cpus": body.cpus, "gpus": body.gpus}
@@ -33,7 +40,7 @@ def requested(
     for name, value in chosen.items():
         if value > allowed.get(name, value):
             raise Invalid(
-                f"a {'training' if is_training else 'translation'} can have at most {allowed[name]} "
+                f"{job} can have at most {allowed[name]} "
                 f"{name.replace('_', ' ')} here, not {value}: lower {sizing.OPTIONS.get(name, 'POLYSHARE_JOB_LIMITS')}"
                 f', or ask the operator to raise "{name}" in POLYSHARE_JOB_MAXIMA'
             )

@@ -195,7 +195,7 @@ def queue_registration(connection: sa.Connection, ports: Ports, row: Asset) -> N
         {
             "asset": row.id,
             "action": "register",
-            "entry": {"id": row.id.replace("-", ""), "kind": row.kind, "record": row.on_ledger[0].hex()},
+            "entry": {"id": row.id.replace("-", ""), "kind": row.kind.definition, "record": row.on_ledger[0].hex()},
             "after": after + ([row.supersedes] if row.supersedes else []),
             "state": "pending",
             "created": ports.clock.now(),
@@ -267,7 +267,7 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
     salt = ports.random.bytes(32)
     record = Record(
         id=bytes.fromhex(row.id.replace("-", "")),
-        kind=row.kind,
+        kind=row.kind.definition,
         commitment=commitment(salt, content_root),
         metadata_root=sealed.root,
         supersedes=bytes.fromhex(before.address[2:]) if before else None,
@@ -275,7 +275,7 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
         environment=bytes.fromhex(request["environment"].rpartition(":")[2]) if request else None,
         opset=request["opset"] if request and row.kind == Kind.TRANSLATION else None,
     ).encode()
-    address = asset_address(trust_root(ports.settings.trust_root), row.kind, record)
+    address = asset_address(trust_root(ports.settings.trust_root), row.kind.definition, record)
     return {
         "version": version,
         "supersedes": before.id if before else None,

@@ -13,13 +13,14 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import WEBHOOK_EVENTS, WebhookData
-from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import deliveries, webhooks
+from polyshare.catalogue.assets import get_asset
+from polyshare.catalogue.tables import assets, deliveries, webhooks
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller
+from polyshare.domain.assets import Caller, Kind
 from polyshare.errors import NotFound
 from polyshare.events import Event
 from polyshare.operations.access import find
+from polyshare.operations.evaluations.views import seen
 from polyshare.operations.rule import models_of
 from polyshare.operations.webhooks import queue
 from polyshare.operations.webhooks.subscribers import WEBHOOKS, disable, drop_queue, is_unconfirmed, subscriber
@@ -94,7 +95,17 @@ def _claim(ports: Ports, webhook: str, until: float) -> _Claim | None:
 
 
 def _event(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> Event | None:
-    """None without read access. Of an erased asset, only the revocation is sent: copies of it exist."""
+    """None without read access."""
+    is_evaluation = get_asset(connection, row.asset).kind == Kind.EVALUATION
+    describe = _of_evaluation if is_evaluation else _of_asset
+    data = describe(connection, caller, row, now)
+    if data is None:
+        return None
+    return Event(WEBHOOK_EVENTS[row.event], row.id, data.id, msgspec.to_builtins(data), time=row.at)
+
+
+def _of_asset(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> WebhookData | None:
+    """Of an erased asset, only the revocation is sent: copies of it exist."""
     try:
         asset = find(connection, caller, row.asset, now)
     except NotFound:
@@ -104,11 +115,11 @@ def _event(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: flo
     translation_of = None
     if model := models_of(connection, [asset]).get(asset.id):
         with suppress(NotFound):
-            translation_of = _reference(find(connection, caller, model.id, now))
-    data = WebhookData(
+            translation_of = find(connection, caller, model.id, now).reference
+    return WebhookData(
         id=asset.id,
-        ref=_reference(asset),
-        kind=asset.kind.name.lower(),
+        ref=asset.reference,
+        kind=asset.kind.label,
         organisation=asset.organisation,
         name=asset.name,
         version=asset.version,
@@ -118,11 +129,29 @@ def _event(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: flo
         reason={"failed": asset.reason, "revoked": asset.revocation_reason}.get(row.event),
         **row.detail,
     )
-    return Event(WEBHOOK_EVENTS[row.event], row.id, asset.id, msgspec.to_builtins(data), time=row.at)
 
 
-def _reference(asset: Asset) -> str:
-    return f"{asset.organisation}/{asset.name}@{asset.version}" if asset.name and asset.version else asset.id
+def _of_evaluation(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> WebhookData | None:
+    """Only from the caller's view of it, so that a partner gets no more than the function evaluate shows."""
+    found = seen(connection, caller, [assets.c.id == row.asset], now)
+    if not found:
+        return None
+    (evaluation,) = found
+    return WebhookData(
+        id=evaluation.id,
+        ref=evaluation.id,
+        kind=Kind.EVALUATION.label,
+        organisation=evaluation.requested_by,
+        name=None,
+        version=None,
+        address=evaluation.address,
+        revoked=bool(evaluation.revoked),
+        translation_of=None,
+        reason=evaluation.error,
+        model=evaluation.model,
+        dataset=evaluation.dataset,
+        scores={metric: score.value for metric, score in evaluation.scores.items()},
+    )
 
 
 def _record(ports: Ports, claim: _Claim, attempt: Attempt) -> None:

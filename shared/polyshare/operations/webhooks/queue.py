@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Mapping, Sequence
 from functools import cache
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -12,14 +13,15 @@ from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets, deliveries, webhooks
 from polyshare.context import Ports
-from polyshare.domain.assets import Kind, State
+from polyshare.domain.assets import COMPLETED_STATE, Kind
 from polyshare.events import WEBHOOK_DUE, Event
+from polyshare.operations.evaluations.views import seen
 from polyshare.operations.rule import BY_READER, models_of, reader
 from polyshare.operations.webhooks.subscribers import ENABLED, subscriber
 
 _ANCHORED = {  # by the ledger's action. These events wait for it, so that receivers can verify the asset at once.
     "register": {"dataset": assets.c.kind == Kind.DATASET, "imported": assets.c.kind == Kind.IMPORTED_MODEL},
-    "result": {"trained": assets.c.state == State.TRAINED, "translated": assets.c.state == State.TRANSLATED},
+    "result": {state.value: assets.c.state == state for state in COMPLETED_STATE.values()},
 }
 _READABLE = sa.select(assets.c.id).where(assets.c.id.in_(sa.bindparam("ids", expanding=True)), BY_READER)
 _DUE = sa.select(webhooks.c.id).where(
@@ -44,12 +46,17 @@ def announce(
     def readable(subject: str, organisation: str) -> set[str]:
         return set(connection.scalars(_READABLE, concerned | reader(subscriber(subject, organisation), now)))
 
+    def is_wanted(hook: sa.Row[Any], asset: Asset) -> bool:
+        if asset.kind == Kind.EVALUATION:
+            return _wants_evaluation(connection, hook, asset, now)
+        return _is_wanted(hook.scope, asset, models.get(asset.id, asset), readable(hook.subject, hook.organisation))
+
     change = ports.new_id() if detail else ""  # other events happen once, and keep their id if a crash repeats them
     rows = [
         {"id": str(uuid.uuid5(uuid.UUID(hook.id), event + asset.id + change)), "webhook": hook.id, "asset": asset.id}
         for hook in hooks
         for asset in found
-        if _is_wanted(hook.scope, asset, models.get(asset.id, asset), readable(hook.subject, hook.organisation))
+        if is_wanted(hook, asset)
     ]
     if rows:
         connection.execute(deliveries.insert().values(event=event, detail=dict(detail), at=now, due=now), rows)
@@ -86,3 +93,11 @@ def _is_wanted(scope: str | None, asset: Asset, named: Asset, readable: set[str]
     """`named` is a translation's model, or the asset. Its name is only for its own readers."""
     by_name = scope == f"{named.organisation}/{named.name}" and named.id in readable
     return asset.id in readable and (by_name or scope in (None, asset.organisation))
+
+
+def _wants_evaluation(connection: sa.Connection, hook: sa.Row[Any], asset: Asset, now: float) -> bool:
+    """An evaluation is in the scope of its dataset, and in that of its model."""
+    for found in seen(connection, subscriber(hook.subject, hook.organisation), [assets.c.id == asset.id], now):
+        names = [reference.partition("@")[0] for reference in (found.dataset, found.model or "")]
+        return hook.scope in (None, *names, *(name.partition("/")[0] for name in names))
+    return False

@@ -11,8 +11,11 @@ const KINDS = {
   model: { number: 2, own: 32, parents: 1 },
   imported_model: { number: 3, own: 0, parents: 0 },
   translation: { number: 4, own: 34, parents: 1 },
+  evaluation: { number: 2, own: 32, parents: 1 }, // it has a model's contract; its sealed metadata tell them apart
 }
-const JOBS = ['model', 'translation']
+const JOB_CLAIMS = { model: 'training', translation: 'agreement', evaluation: 'scores' }
+const JOBS = Object.keys(JOB_CLAIMS)
+const METRICS = ['accuracy', 'balanced_accuracy', 'f1', 'r2', 'mae', 'rmse']
 const EMPTY_TRIE = keccak(Uint8Array.of(0x80))
 const [RESULT, REVOCATION, SUCCESSOR, ATTESTATIONS] = [0, 1, 2, 3] // storage slots
 const MOST_ANCESTORS = 1000
@@ -67,7 +70,7 @@ export function verify(given, trust, files, listing = null, { partial = false, a
   if (step('record', () => checkRecord(document, (record = decodeRecord(document.kind, bytes(document.record)))))) {
     step('content', () => checkContent(document))
     step('document', () => checkFields(document, record))
-    if (document.kind !== 'translation' && (trust.signers || sealedSignature(document))) {
+    if (!['translation', 'evaluation'].includes(document.kind) && (trust.signers || sealedSignature(document))) {
       step('signature', () => checkSignature(document, trust.signers ?? {}))
     }
     if (document.alias) aside('alias', () => checkMove(document, trust.signers ?? {}, add))
@@ -166,7 +169,7 @@ function claimsOf(document, checks, time, ancestors) {
   ]
   if (isJob && declared) claims.push({ name: 'declared sources', outcome: 'open', detail: declared, needed: false })
   if (document.result?.outcome === FAILED) {
-    claims.push(unproven(claim(document.kind === 'model' ? 'training' : 'agreement', result, 'the job failed')))
+    claims.push(unproven(claim(JOB_CLAIMS[document.kind] ?? 'agreement', result, 'the job failed')))
   } else if (document.kind === 'model') {
     claims.push(claim('training', result, 'the platform ran it'))
   } else if (document.kind === 'imported_model') {
@@ -177,6 +180,8 @@ function claimsOf(document, checks, time, ancestors) {
     const compared = `${verdict}; the compared outputs differ by at most ${measured.max_absolute_difference}`
     const found = claim('agreement', result, 'agreement' in measured ? compared : 'unknown')
     claims.push(verdict === 'agrees' ? found : unproven(found))
+  } else if (document.kind === 'evaluation') {
+    claims.push(claim('scores', result, scores(document)))
   }
   if (detail('signature')) claims.push(claim('signed', ['record', 'signature'], detail('signature')))
   const since = [SOURCES, 'newest', 'reproduced', 'alias', 'alias signed'].flatMap((name) => checks.filter((check) => check.name === name))
@@ -187,6 +192,15 @@ function claimsOf(document, checks, time, ancestors) {
 function migration(document) {
   const { polyshare_former_address: address, polyshare_former_time: time } = sealedValues(document)
   return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`
+}
+
+function scores(document) {
+  const measured = sealedValues(document.result)
+  const found = METRICS.filter((metric) => typeof measured[`metric_${metric}`] === 'number')
+  const listed = found.map((metric) => `${metric} ${measured[`metric_${metric}`].toFixed(4)}`).join(', ')
+  const detail = `${listed} on ${measured.rows} rows; the platform measured them`
+  const overlap = sealedValues(document).trained_on
+  return overlap ? `${detail}; the model was trained on ${overlap}` : detail
 }
 
 function agreement(measured) {

@@ -1,0 +1,148 @@
+"""The function evaluate: scores of models on datasets."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta, Struct
+
+from polyshare.api.common import Address, Id, Name, Organisation, Ref, Request, Shown, Size, Time
+from polyshare.api.govern import Column, EvaluationGrant, ReadingParameters
+from polyshare.domain.notebook_tables import table
+
+
+class Evaluate(Request, kw_only=True, omit_defaults=True):
+    """Score a model's ONNX translation on a dataset, or on its folder `test` if it has one."""
+
+    model: Ref
+    """A model, or one of its translations."""
+    dataset: Ref
+    by: Column | None = None
+    """Also score the rows of each value of this column."""
+    parameters: ReadingParameters = {}
+    """How to read the dataset, such as `target`, the column of the labels."""
+    organisation: Organisation | None = None
+    """Required for publishers of several organisations."""
+    allow_revoked: bool = False
+    seconds: Annotated[int, Meta(ge=1, le=604_800)] | None = None
+    """Time limit."""
+    memory: Annotated[int, Meta(ge=64 * 1024**2, le=2**50)] | None = None
+    """Memory limit, in bytes."""
+
+
+class Score(Struct, omit_defaults=True):
+    """A metric, its 95% confidence interval, and the value of a trivial model. A rounded score has only its value."""
+
+    value: float
+    low: float | None = None
+    high: float | None = None
+    baseline: float | None = None
+
+
+class Group(Struct):
+    """The rows that have one value in the column `by`."""
+
+    name: str
+    rows: Size
+    scores: dict[str, Score]
+
+
+class Scoring(Struct, kw_only=True):
+    """The file evaluation.json, which is the result of an evaluation's job."""
+
+    schema: Literal["polyshare/evaluation/1"]
+    task: Literal["classification", "regression"]
+    target: str
+    """The column of the labels; empty for folders of classes, and for arrays."""
+    rows: Size
+    scores: dict[str, Score]
+    counts: dict[str, Any] = {}
+    """`classes` and `confusion`, with a row for each true class; or `edges` and `residuals`, a histogram."""
+    by: str | None = None
+    groups: list[Group] = []
+    notices: list[str] = []
+    warnings: list[str] = []
+
+
+class Evaluation(Shown, kw_only=True):
+    """An evaluation, as far as the caller may see it."""
+
+    _shown = "model dataset state rows scores warnings error revoked id"
+
+    id: Id
+    state: str
+    """queued, running, publishing, evaluated or failed."""
+    finished: bool
+    """Whether it has ended, and its result is on the ledger."""
+    address: Address | None
+    created: Time
+    requested_by: Name
+    model: str | None
+    """org/name@version, or a UUID. Null if the caller can't read the model."""
+    translation: Id | None
+    reduced_to: str | None = None
+    """float16 or int8, if the translation is a smaller one."""
+    dataset: str
+    revoked: list[Literal["evaluation", "model", "dataset"]] = []
+    rounded: bool = False
+    """The caller can't read the dataset, and gets only rounded scores, or an error from a fixed list."""
+    scores: dict[str, Score] = {}
+    error: str | None = None
+    warnings: list[str] = []
+    trained_on: str | None = None
+    """`this dataset`, `a copy of this dataset` or `another version of this dataset`, if the model was."""
+    target: str | None = None
+    rows: Size | None = None
+    parameters: dict[str, str] = {}
+    details: Scoring | None = None
+    """The confusion matrix or the residuals, and the groups. Lists don't contain them."""
+
+    def to_row(self) -> dict[str, Any]:
+        row = super().to_row()
+        del row["scores"]
+        return row | {name: score.value for name, score in self.scores.items()}
+
+
+class Evaluations(Struct):
+    """The evaluations of a model, or on a dataset; newest first."""
+
+    evaluations: list[Evaluation]
+    grant: EvaluationGrant | None = None
+    """The grant by which a caller who can't read the dataset evaluates on it."""
+    truncated: bool = False
+    """There are older evaluations."""
+
+    def _repr_html_(self) -> str:
+        return table([one.to_row() for one in self.evaluations])
+
+
+class Ranked(Struct):
+    """A place in a ranking."""
+
+    rank: int | None
+    """Equal scores share a rank. A revoked model has none."""
+    evaluation: Evaluation
+    overlaps: list[int] = []
+    """The better ranks whose confidence intervals overlap with this one: those differences can be chance."""
+
+
+class Ranking(Struct):
+    """Models that were scored on the same labels of the same rows, the best first."""
+
+    metric: str
+    places: list[Ranked]
+
+
+class Leaderboard(Struct):
+    """A dataset has several rankings if its evaluations used other labels or other rows."""
+
+    dataset: str
+    rankings: list[Ranking]
+    truncated: bool = False
+    """Only the newest evaluations are ranked."""
+
+    def _repr_html_(self) -> str:
+        return "".join(
+            table([{"rank": place.rank, **place.evaluation.to_row()} for place in ranking.places])
+            for ranking in self.rankings
+        )

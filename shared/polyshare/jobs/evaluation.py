@@ -1,0 +1,78 @@
+"""The run of an evaluation: our own program scores a translation on a dataset, in the gate's environment."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from polyshare.api import Scoring
+from polyshare.domain.metadata import Scalar
+from polyshare.domain.metrics import as_field
+from polyshare.domain.scores import FIELDS
+from polyshare.errors import Invalid, printable
+from polyshare.jobs.channels import TEST, TRANSLATION
+from polyshare.jobs.contract import Layout
+from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run
+from polyshare.translation import untrusted_files
+
+FILE, MAX_BYTES = "evaluation.json", 1024 * 1024
+PROBLEM = "problem"  # a field of a failed evaluation's result: the kind of its failure
+OPTIONS = "by", "least_rows", "blind"  # of a request, besides its parameters
+_IN, _OUT = "/opt/ml/input", "/opt/ml/output"
+_MOST_WARNINGS, _LONGEST_TEXT = 8, 300
+
+
+class Failure(msgspec.Struct, frozen=True):
+    """The file failure.json. The message can quote the data; the problem is one of a few words."""
+
+    problem: str
+    message: str
+
+
+def run_of(environment: Prepared, layout: Layout, options: Mapping[str, Any], limits: Limits, log: Path) -> Run:
+    """Set up the run. `options` has `parameters` and the OPTIONS. Raises Invalid."""
+    # Late, because the functions import this module too.
+    from polyshare.hardware.run import read_certificate
+    from polyshare.translation.runs import REPEATABLE
+
+    rules = read_certificate(layout.channel(TRANSLATION) / "certificate.json").rules()
+    chosen = {name: options[name] for name in ("parameters", *OPTIONS)}
+    (layout.config / "options.json").write_bytes(msgspec.json.encode({"rules": rules, **chosen}))
+    inputs = {"model": layout.channel(TRANSLATION), "data": layout.channel(TEST), "config": layout.config}
+    mounts = [Mount(folder, f"{_IN}/{name}") for name, folder in inputs.items()]
+    mounts.append(Mount(layout.output, _OUT, writable=True))
+    command = ["python", f"{PROGRAMS}/evaluate.py", "--model", f"{_IN}/model", "--data", f"{_IN}/data"]
+    command += ["--options", f"{_IN}/config/options.json", "--out", _OUT]
+    return Run(environment, tuple(command), tuple(mounts), REPEATABLE, limits, log)
+
+
+def failure_of(layout: Layout, finished: Finished) -> Failure:
+    """Why a run did not succeed."""
+    if finished.status != "failed":
+        return Failure("limit", f"the evaluation was stopped ({finished.status}): {finished.reason}")
+    with suppress(Invalid):
+        found = untrusted_files.decode(layout.output / "failure.json", MAX_BYTES, Failure)
+        return Failure(printable(found.problem[:20]), printable(found.message))
+    return Failure("model", f"the evaluation ended without a result: {finished.reason}")
+
+
+def keep_result(layout: Layout) -> dict[str, Scalar]:
+    """Copy the result of a successful run to the folder `layout.model`, and return its metadata. Raises Invalid."""
+    kept = untrusted_files.copy(layout.output / FILE, layout.model / FILE, MAX_BYTES)
+    scoring = untrusted_files.decode(kept, MAX_BYTES, Scoring)
+    fields: dict[str, Scalar] = {"task": scoring.task, "target": _short(scoring.target), "rows": scoring.rows}
+    for metric, score in scoring.scores.items():
+        for part, field in FIELDS.items():
+            fields[field.format(metric)] = as_field(getattr(score, part))
+    if scoring.warnings:
+        fields["warnings"] = "\n".join(map(_short, scoring.warnings[:_MOST_WARNINGS]))
+    return fields
+
+
+def _short(text: str) -> str:
+    return printable(text)[:_LONGEST_TEXT]

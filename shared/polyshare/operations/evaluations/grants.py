@@ -1,0 +1,54 @@
+"""Grants to evaluate: a partner gets a limited number of rounded scores on a dataset that it can't read."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from polyshare.api import EvaluationGrant, EvaluationTerms
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import assets, evaluation_grants
+from polyshare.domain import decoding
+from polyshare.domain.assets import Caller
+from polyshare.errors import NotFound
+from polyshare.operations.access import find, find_where
+from polyshare.operations.evaluation_rule import evaluable, has_input, requested_by
+
+GRANTED = "share to evaluate"  # a change in the journal, and an action in the audit log
+
+
+def find_evaluable(
+    connection: sa.Connection, caller: Caller, reference: str, now: float
+) -> tuple[Asset, EvaluationGrant | None]:
+    """An asset that the caller can read; or else a dataset that they can evaluate on, with that grant.
+
+    Raises NotFound as `find` does.
+    """
+    try:
+        return find(connection, caller, reference, now), None
+    except NotFound:
+        dataset = find_where(connection, reference, evaluable(list(caller.organisations), now))
+        if dataset is None:
+            raise
+    valid = [grant for grant in grants_of(connection, dataset.id) if grant.expires is None or grant.expires > now]
+    return dataset, next(grant for grant in valid if grant.organisation in caller.organisations)
+
+
+def grants_of(connection: sa.Connection, dataset: str) -> list[EvaluationGrant]:
+    query = sa.select(evaluation_grants).where(evaluation_grants.c.asset == dataset)
+    return [
+        EvaluationGrant(
+            organisation=row.organisation,
+            by=row.by,
+            at=row.at,
+            expires=row.expires,
+            terms=decoding.convert(row.terms, EvaluationTerms),
+            used=count_used(connection, dataset, row.organisation),
+        )
+        for row in connection.execute(query.order_by(evaluation_grants.c.organisation)).all()
+    ]
+
+
+def count_used(connection: sa.Connection, dataset: str, partner: str) -> int:
+    """A partner's evaluations on a dataset, including failed ones and those of earlier grants."""
+    query = sa.select(sa.func.count()).select_from(assets).where(has_input(dataset), requested_by(partner))
+    return connection.execute(query).scalar_one()

@@ -1,0 +1,210 @@
+"""Requirements of aliases: the scores that a version needs on a dataset before an alias can point to it.
+
+Each row of `requirements` is a change. The newest one for an alias and a dataset holds.
+"""
+
+from __future__ import annotations
+
+import math
+import operator
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.api import Require, Requirement, Unrequire
+from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
+from polyshare.catalogue.tables import aliases, assets, requirements
+from polyshare.context import Ports
+from polyshare.domain import decoding
+from polyshare.domain.assets import Caller, Kind, Role, State
+from polyshare.domain.conditions import Condition, read_conditions
+from polyshare.domain.foreign_aliases import STAGE_PREFIX
+from polyshare.domain.scores import METRICS, merit
+from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.operations import journal
+from polyshare.operations.access import chosen_translation, note
+from polyshare.operations.documents import REQUIREMENT
+from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
+from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.evaluations.views import result_of, scores_of
+
+REQUIRED = "requirement"  # a change in the journal
+_OPERATORS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_later = requirements.alias()
+_SAME = [_later.c[name] == requirements.c[name] for name in ("organisation", "name", "alias", "dataset")]
+HOLDS = requirements.c.terms.is_not(None) & ~sa.exists().where(*_SAME, _later.c.at > requirements.c.at)
+
+
+@dataclass(frozen=True, slots=True)
+class _Scored:
+    """A version's scores, as a requirement compares them."""
+
+    model: Asset
+    scores: Mapping[str, float]
+    target: object
+    is_shown: bool  # whether a message to the caller may contain the scores
+
+    def show(self, metric: str) -> str:
+        value = f" ({self.scores[metric]:.6g})" if self.is_shown else ""
+        return f"the {metric} of {self.model.reference}{value}"
+
+
+def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, body: Require) -> None:
+    """Set the requirement of an alias on one dataset. The model and its aliases must be locked. Raises Invalid."""
+    conditions = [condition for text in body.where for condition in read_conditions(text)]
+    if not conditions and not body.no_worse:
+        raise Invalid("a requirement needs a bound, such as --where 'f1>=0.9', or a metric for --no-worse")
+    for metric in (*(condition.name for condition in conditions), *body.no_worse):
+        if metric not in METRICS:
+            raise Invalid(f"unknown metric {metric[:50]!r}; supported: {', '.join(METRICS)}")
+    if any(condition.operator not in _OPERATORS for condition in conditions):
+        raise Invalid(f"a bound compares with one of {' '.join(_OPERATORS)}")
+    dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now())
+    if dataset.kind != Kind.DATASET:
+        raise Invalid(f"{body.dataset} is a {dataset.kind.noun}, not a dataset")
+    if dataset.state != State.REGISTERED or dataset.revoked or dataset.erased:
+        raise Conflict(f"{body.dataset} is unfinished, revoked or erased: choose another version")
+    if grant and body.parameters:
+        raise Invalid(f"the owner of {body.dataset} chooses how it is read: leave out the parameters")
+    terms = {
+        "dataset": dataset.reference,
+        "where": [f"{one.name}{one.operator}{one.value}" for one in conditions],
+        "no_worse": body.no_worse,
+        "parameters": body.parameters,
+        "rounded_for": grant.organisation if grant else None,
+    }
+    _change(connection, ports, caller, model, body.alias, dataset.id, terms)
+
+
+def unrequire(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, body: Unrequire) -> None:
+    """Remove an alias's requirements, or those on one dataset. Locks as for `require`. Raises NotFound."""
+    found = [one for one in requirements_of(connection, model) if one.alias == body.alias]
+    if body.dataset is not None:
+        found = [one for one in found if body.dataset in (one.dataset_id, one.dataset, one.dataset.partition("@")[0])]
+    if not found:
+        raise NotFound(f"{model.organisation}/{model.name}@{body.alias} has no such requirement: see alias list")
+    for one in found:
+        _change(connection, ports, caller, model, body.alias, one.dataset_id, None)
+
+
+def requirements_of(connection: sa.Connection, model: Asset) -> list[Requirement]:
+    """Those of all aliases of a model's name."""
+    query = sa.select(requirements).where(*_of_name(model), HOLDS).order_by(requirements.c.alias, requirements.c.at)
+    return [
+        decoding.convert(
+            {**row.terms, "alias": row.alias, "dataset_id": row.dataset, "by": row.by, "at": row.at}, Requirement
+        )
+        for row in connection.execute(query)
+    ]
+
+
+def restore(connection: sa.Connection, model: Asset, change: Mapping[str, Any]) -> None:
+    """Insert a change from its journal entry."""
+    values = {"asset": model.id, "organisation": model.organisation, "name": model.name}
+    connection.execute(requirements.insert().values(**values, **{name: change[name] for name in REQUIREMENT}))
+
+
+def check_requirements(connection: sa.Connection, caller: Caller, model: Asset, alias: str, now: float) -> None:
+    """Raises Conflict unless the model can get the alias."""
+    guarded = [alias, alias.removeprefix(STAGE_PREFIX)]  # MLflow prefers stage.production to production
+    moves = sa.select(aliases.c.asset).where(aliases.c.organisation == model.organisation, aliases.c.name == model.name)
+    for requirement in requirements_of(connection, model):
+        if requirement.alias not in guarded:
+            continue
+        previous = connection.scalar(moves.where(aliases.c.alias.in_(guarded)).order_by(aliases.c.at.desc()).limit(1))
+        try:
+            _check(connection, caller, requirement, model, previous, now)
+        except Conflict as error:
+            name = f"{model.organisation}/{model.name}@{alias}"
+            raise Conflict(f"{name} requires an evaluation on {requirement.dataset}: {error.message}") from error
+
+
+def _check(
+    connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, previous: str | None, now: float
+) -> None:
+    """`previous` is the version that had the alias last."""
+    if not _is_usable(get_asset(connection, requirement.dataset_id)):
+        raise Conflict("that dataset was revoked or erased, so an admin must change the requirement")
+    candidate = _scored(connection, caller, requirement, model, now)
+    for text in requirement.where:
+        _check_bound(candidate, *read_conditions(text))
+    if not requirement.no_worse or previous in (None, model.id):
+        return
+    rival = find_asset(connection, sa.select(assets).where(assets.c.id == previous))
+    if rival is None or not _is_usable(rival):
+        return
+    incumbent = _scored(connection, caller, requirement, rival, now)
+    if incumbent.target != candidate.target:
+        raise Conflict(f"{model.reference} and {rival.reference} were scored on different labels")
+    for metric in requirement.no_worse:
+        if merit(metric, candidate.scores[metric]) < merit(metric, incumbent.scores[metric]):
+            raise Conflict(f"{candidate.show(metric)} is worse than {incumbent.show(metric)}")
+
+
+def _check_bound(scored: _Scored, bound: Condition) -> None:
+    if not _OPERATORS[bound.operator](scored.scores[bound.name], float(bound.value)):
+        raise Conflict(f"{scored.show(bound.name)} is not {bound.operator} {bound.value}")
+
+
+def _scored(connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, now: float) -> _Scored:
+    """The scores of the translation that the alias would serve. Raises Conflict if it lacks one that is required."""
+    found = _evaluation(connection, requirement, model, now)
+    if found is None:
+        command = ["polyshare", "evaluate", model.reference, "--dataset", requirement.dataset, "--wait"]
+        for name, value in requirement.parameters.items():
+            command += ["--param", f"{name}={value}"]
+        raise Conflict(f"{model.reference} has none. Run: {shlex.join(command)}")
+    are_rounded = requirement.rounded_for is not None  # exact ones could be found by trying bounds
+    scores = {metric: score.value for metric, score in scores_of(found, are_rounded=are_rounded).items()}
+    bounded = [read_conditions(text)[0].name for text in requirement.where]
+    if missing := [metric for metric in (*bounded, *requirement.no_worse) if metric not in scores]:
+        raise Conflict(f"{model.reference} has no {missing[0]}, only {', '.join(scores)}")
+    is_read = connection.scalar(sa.select(assets.c.id).where(assets.c.id == found.id, reads_evaluation(caller, now)))
+    is_shown = is_read is not None or requirement.rounded_for in caller.organisations
+    return _Scored(model, scores, result_of(found).get("target"), is_shown)
+
+
+def _evaluation(connection: sa.Connection, requirement: Requirement, model: Asset, now: float) -> Asset | None:
+    """The newest one that counts. Other parameters could choose easier labels or rows."""
+    registrant = Caller(model.owner, {model.organisation: Role.READER})
+    translation = chosen_translation(connection, registrant, model, now)
+    if translation is None or not _is_usable(get_asset(connection, translation)):
+        return None
+    query = sa.select(assets).where(has_input(translation), has_input(requirement.dataset_id))
+    query = query.where(assets.c.state == State.EVALUATED).order_by(assets.c.created.desc())
+    if requirement.rounded_for is not None:
+        found = find_assets(connection, query.where(requested_by(requirement.rounded_for)))
+    else:
+        found = find_assets(connection, query)
+        found = [one for one in found if (one.request or {}).get("parameters") == requirement.parameters]
+    return next(filter(_is_usable, found), None)
+
+
+def _is_usable(asset: Asset) -> bool:
+    return asset.revoked is None and asset.erased is None
+
+
+def _of_name(model: Asset) -> list[sa.ColumnElement[bool]]:
+    return [requirements.c.organisation == model.organisation, requirements.c.name == model.name]
+
+
+def _change(
+    connection: sa.Connection,
+    ports: Ports,
+    caller: Caller,
+    model: Asset,
+    alias: str,
+    dataset: str,
+    terms: Mapping[str, Any] | None,
+) -> None:
+    now = ports.clock.now()
+    last = connection.scalar(sa.select(sa.func.max(requirements.c.at)).where(*_of_name(model))) or 0.0
+    at = max(now, math.nextafter(last, math.inf))  # machines' clocks differ
+    change = {"alias": alias, "dataset": dataset, "terms": terms, "by": caller.subject, "at": at}
+    restore(connection, model, change)
+    action = "remove requirement" if terms is None else "require"
+    note(connection, caller, action, model, now, detail={"alias": alias, "dataset": dataset, **(terms or {})})
+    journal.append(connection, ports, model.id, REQUIRED, change)

@@ -1,0 +1,155 @@
+"""Evaluations as their callers may see them.
+
+A partner who can't read the dataset gets the fields that `_for_partner` lists. Readers get those of `_for_reader`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import sqlalchemy as sa
+from msgspec.structs import replace
+
+from polyshare.api import Evaluation, Evaluations, Score
+from polyshare.catalogue.assets import Asset, read_asset
+from polyshare.catalogue.tables import assets, parents
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller, Kind, State
+from polyshare.domain.metadata import Metadata, Scalar
+from polyshare.domain.scores import OVERLAP, read_scores, rounded
+from polyshare.errors import Invalid
+from polyshare.jobs.channels import TEST, TRANSLATION
+from polyshare.jobs.evaluation import PROBLEM
+from polyshare.operations.evaluation_rule import (
+    Condition,
+    has_input,
+    is_its_partner,
+    partner_of_evaluation,
+    reads_evaluation,
+)
+from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.rule import models_of, readable, standing, translates
+
+MOST_LISTED = 1000
+PARTNER_ERRORS = {  # by the problem that the job reports
+    "inputs": "the model's inputs don't fit the dataset",
+    "labels": "the model's answers don't fit the dataset's labels",
+    "rows": "the dataset has fewer labelled rows than its owner requires",
+    "data": "the dataset can't be read",
+    "task": "the model neither classifies nor predicts one quantity",
+    "model": "the model failed",
+    "limit": "the model exceeded the limit of time or memory",
+}
+OTHER_ERROR = "the evaluation could not be completed"
+
+
+@dataclass(frozen=True, slots=True)
+class _Inputs:
+    """What an evaluation was made from, and which of it the caller can read."""
+
+    translation: Asset
+    model: Asset
+    dataset: Asset
+    readable: set[str]
+
+
+def evaluations(ports: Ports, caller: Caller, reference: str) -> Evaluations:
+    """The evaluations of a model or a translation, or on a dataset. Raises NotFound, Invalid."""
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        asset, grant = find_evaluable(connection, caller, reference, now)
+        if asset.kind == Kind.EVALUATION:
+            raise Invalid(f"{reference} is an evaluation: name a model or a dataset")
+        inputs = [asset.id, *connection.scalars(sa.select(assets.c.id).where(translates([asset.id])))]
+        found = seen(connection, caller, [sa.or_(*map(has_input, inputs))], now, MOST_LISTED + 1)
+    return Evaluations(found[:MOST_LISTED], grant, truncated=len(found) > MOST_LISTED)
+
+
+def seen(
+    connection: sa.Connection, caller: Caller, conditions: Sequence[Condition], now: float, limit: int = MOST_LISTED
+) -> list[Evaluation]:
+    """The evaluations that meet the conditions and that the caller may see, newest first."""
+    is_reader = reads_evaluation(caller, now)
+    query = sa.select(assets, is_reader.label("is_reader"))
+    query = query.where(*conditions, assets.c.erased.is_(None), is_reader | is_its_partner(caller, now))
+    rows = connection.execute(query.order_by(assets.c.created.desc()).limit(limit)).all()
+    inputs = _inputs(connection, caller, [row.id for row in rows], now)
+    found = []
+    for row in rows:
+        show = _for_reader if row.is_reader else _for_partner
+        found.append(show(read_asset(row), inputs[row.id]))
+    return found
+
+
+def result_of(asset: Asset) -> dict[str, Scalar]:
+    """The metadata of an evaluation's result; empty until it has one."""
+    return dict(Metadata.from_json(asset.result_metadata).values()) if asset.result_metadata else {}
+
+
+def scores_of(asset: Asset, *, are_rounded: bool) -> dict[str, Score]:
+    """Empty unless the evaluation has succeeded."""
+    found = read_scores(result_of(asset)) if asset.state == State.EVALUATED else {}
+    if are_rounded:
+        return {metric: Score(rounded(metric, parts["value"])) for metric, parts in found.items()}
+    return {metric: Score(**parts) for metric, parts in found.items()}
+
+
+def _for_partner(asset: Asset, inputs: _Inputs) -> Evaluation:
+    error = None
+    if asset.state == State.FAILED:
+        error = PARTNER_ERRORS.get(str(result_of(asset).get(PROBLEM)), OTHER_ERROR)
+    return replace(_identity(asset, inputs), rounded=True, scores=scores_of(asset, are_rounded=True), error=error)
+
+
+def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
+    result = result_of(asset)
+    warnings = str(result.get("warnings", "")).splitlines()
+    if overlap := asset.fields.get(OVERLAP):
+        warnings.insert(0, f"the model was trained on {overlap}, so its scores can be too high")
+    return replace(
+        _identity(asset, inputs),
+        scores=scores_of(asset, are_rounded=False),
+        error=asset.reason if asset.state == State.FAILED else None,
+        warnings=warnings,
+        trained_on=overlap,
+        target=result.get("target"),
+        rows=result.get("rows"),
+        parameters=(asset.request or {})["parameters"],
+    )
+
+
+def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
+    """The fields that don't depend on the dataset's content."""
+    reads_translation = inputs.translation.id in inputs.readable
+    parts = {"evaluation": asset, "model": inputs.translation, "dataset": inputs.dataset}
+    return Evaluation(
+        id=asset.id,
+        state=asset.state,
+        finished=asset.is_finished,
+        address=asset.address,
+        created=asset.created,
+        requested_by=partner_of_evaluation(asset) or asset.organisation,
+        model=inputs.model.reference if inputs.model.id in inputs.readable else None,
+        translation=inputs.translation.id if reads_translation else None,
+        reduced_to=inputs.translation.fields.get("reduced_to") if reads_translation else None,
+        dataset=inputs.dataset.reference,
+        revoked=[name for name, part in parts.items() if part.revoked is not None],  # type: ignore[misc]
+    )
+
+
+def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: float) -> dict[str, _Inputs]:
+    """By the ids of evaluations."""
+    query = sa.select(assets, parents.c.asset.label("child"), parents.c.role)
+    links = connection.execute(query.where(parents.c.parent == assets.c.id, parents.c.asset.in_(ids))).all()
+    linked = standing(connection, caller, [read_asset(link) for link in links])
+    by_role = {(link.child, link.role): one for link, one in zip(links, linked, strict=True)}
+    models = models_of(connection, linked)
+    models = dict(zip(models, standing(connection, caller, list(models.values())), strict=True))
+    involved = {*models, *(model.id for model in models.values())}
+    shown = set(connection.scalars(sa.select(assets.c.id).where(assets.c.id.in_(involved), readable(caller, now))))
+    found = {}
+    for one in ids:
+        translation = by_role[one, TRANSLATION]
+        found[one] = _Inputs(translation, models[translation.id], by_role[one, TEST], shown)
+    return found

@@ -1,0 +1,27 @@
+"""One evaluation, with the details that its result's file has."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from polyshare.api import Evaluation, Scoring
+from polyshare.catalogue.tables import assets
+from polyshare.context import Ports
+from polyshare.domain import decoding
+from polyshare.domain.assets import Caller
+from polyshare.errors import NotFound
+from polyshare.jobs.evaluation import FILE, MAX_BYTES
+from polyshare.operations.evaluations.views import seen
+from polyshare.operations.reading.fetch_asset import read_file
+
+
+def evaluation(ports: Ports, caller: Caller, evaluation_id: str) -> Evaluation:
+    """A partner gets no details. Raises NotFound."""
+    with ports.catalogue.reading() as connection:
+        found = seen(connection, caller, [assets.c.id == evaluation_id.lower()], ports.clock.now())
+    if not found:
+        raise NotFound(f"there is no evaluation {evaluation_id[:200]!r} that you can read")
+    if found[0].rounded or not found[0].scores:
+        return found[0]
+    data = read_file(ports, caller, found[0].id, FILE, limit=MAX_BYTES)
+    return replace(found[0], details=decoding.decode(data, Scoring))

@@ -1,0 +1,162 @@
+"""Requests for evaluations. An evaluation is a job whose inputs are a translation and a dataset."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+import rfc8785
+import sqlalchemy as sa
+
+from polyshare.api import Evaluate, EvaluationGrant, Registration
+from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.catalogue.locks import lock
+from polyshare.catalogue.tables import assets, parents
+from polyshare.context import Ports
+from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
+from polyshare.domain.manifest import Manifest
+from polyshare.domain.scores import OVERLAP
+from polyshare.errors import Conflict, Forbidden, Invalid
+from polyshare.jobs.channels import TEST, TRANSLATION
+from polyshare.operations.access import chosen_translation, note, organisation_of
+from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
+from polyshare.operations.evaluations.grants import count_used, find_evaluable
+from polyshare.operations.registration import job_limits
+from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
+from polyshare.operations.registration.environments import check_published
+from polyshare.operations.rule import PARTNER, models_of
+from polyshare.translation.translators import GATE
+
+_DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
+
+
+def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
+    """Queue an evaluation. Returns its id, and False if an equal one already existed. A failed one is repeated.
+
+    Raises NotFound, Invalid, Conflict if the model has no finished translation, and Forbidden if a grant is used up.
+    """
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        translation = _translation(connection, caller, body, now)
+        dataset, grant = _dataset(connection, caller, body, now)
+        limits = job_limits.requested(connection, ports.settings, body, [translation.id, dataset.id])
+        request = _request(body, translation, dataset, grant, limits)
+        pair = assets.c.kind == Kind.EVALUATION, has_input(translation.id), has_input(dataset.id)
+        is_shown = requested_by(grant.organisation) if grant else reads_evaluation(caller, now)
+        shown = find_assets(connection, sa.select(assets).where(*pair, is_shown, assets.c.record.is_not(None)))
+        earlier = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*pair)).scalar_one()
+        overlap = _overlap(connection, translation, dataset)
+    for other in shown:
+        if _answers(other, request):
+            return other.id, False
+
+    check_published(ports.settings, request["environment"])
+    fields: dict[str, Any] = {"environment": request["environment"]}
+    if overlap:
+        fields[OVERLAP] = overlap
+    if grant:  # the dataset's organisation stores it, because even the size of its files is not for the partner
+        organisation, fields[PARTNER] = dataset.organisation, grant.organisation
+    else:
+        organisation = organisation_of(caller, body.organisation)
+    choices = [translation.id, dataset.id, organisation, fields.get(PARTNER), *map(request.get, _DECISIVE)]
+    declaration = Declaration(
+        Kind.EVALUATION,
+        Registration(organisation=organisation),
+        Manifest(()),
+        [(translation.id, TRANSLATION), (dataset.id, TEST)],
+        request,
+        job=Action.EVALUATE,
+        fields=fields,
+        # Concurrent requests get the same asset. The number keeps later ones from getting a failed evaluation.
+        once=f"evaluate:{hashlib.sha256(rfc8785.dumps(choices)).hexdigest()}:{earlier}",
+        admit=partial(_use_grant, caller, dataset, grant, now) if grant else None,
+    )
+    return declare(ports, caller, declaration, None).id, True
+
+
+def _translation(connection: sa.Connection, caller: Caller, body: Evaluate, now: float) -> Asset:
+    """The named translation, or the one that stands for the named model."""
+    found = usable_parent(connection, caller, body.model, None, now, body.allow_revoked)
+    if found.kind.noun == "model":
+        if found.state not in COMPLETE:
+            raise Conflict(f"{body.model} is {found.state}: wait until it is trained, or add --wait")
+        chosen = chosen_translation(connection, caller, found, now)
+        if chosen is None:
+            raise Conflict(f"{body.model} has no ONNX translation yet: translate it, or add --wait")
+        found = usable_parent(connection, caller, chosen, None, now, body.allow_revoked, allow_failed=True)
+    if found.kind != Kind.TRANSLATION:
+        raise Invalid(f"{body.model} is a {found.kind.noun}: only models and their translations are evaluated")
+    if found.state == State.FAILED:
+        raise Conflict(f"the ONNX translation of {body.model} failed: see polyshare status {found.id}")
+    if found.state != State.TRANSLATED:
+        raise Conflict(f"the ONNX translation of {body.model} is {found.state}: wait for it, or add --wait")
+    return found
+
+
+def _dataset(
+    connection: sa.Connection, caller: Caller, body: Evaluate, now: float
+) -> tuple[Asset, EvaluationGrant | None]:
+    """The dataset, and the caller's grant to evaluate if they can't read it."""
+    dataset, grant = find_evaluable(connection, caller, body.dataset, now)
+    if grant is None:
+        return usable_parent(connection, caller, body.dataset, Kind.DATASET, now, body.allow_revoked), None
+    organisation_of(caller, grant.organisation, role=Role.PUBLISHER)
+    if body.by is not None or body.parameters:
+        raise Forbidden(f"only readers of {body.dataset} can group its rows, or choose how it is read")
+    if dataset.revoked is not None:
+        raise Conflict(f"{body.dataset} is revoked: ask its owner for another version")
+    return dataset, grant
+
+
+def _request(
+    body: Evaluate, translation: Asset, dataset: Asset, grant: EvaluationGrant | None, limits: Mapping[str, Any]
+) -> dict[str, Any]:
+    """The job's request, to which the evaluation's record commits."""
+    # Imported here because it loads httpx, which slows the start of a function.
+    from polyshare.sandbox.environment import resolve
+
+    return {
+        "schema": "polyshare/evaluation-request/1",
+        "environment": resolve(GATE),
+        "inputs": {TRANSLATION: commitment_of(translation), TEST: commitment_of(dataset)},
+        "parameters": grant.terms.parameters if grant else body.parameters,
+        "by": body.by,
+        "least_rows": grant.terms.least_rows if grant else 1,
+        "blind": grant is not None,
+        "limits": limits,
+        "allow_revoked": body.allow_revoked,
+    }
+
+
+def _answers(earlier: Asset, request: Mapping[str, Any]) -> bool:
+    """Whether an earlier evaluation is usable, and was requested in the same way."""
+    if earlier.state == State.FAILED or earlier.erased or earlier.revoked:
+        return False
+    return all((earlier.request or {}).get(name) == request[name] for name in _DECISIVE)
+
+
+def _overlap(connection: sa.Connection, translation: Asset, dataset: Asset) -> str:
+    """How the dataset is related to those from which the model was made; empty if it isn't."""
+    model = models_of(connection, [translation])[translation.id]
+    above = sa.select(parents.c.parent).where(parents.c.asset == model.id).cte(recursive=True)
+    above = above.union(sa.select(parents.c.parent).where(parents.c.asset == above.c.parent))
+    query = sa.select(assets).where(assets.c.id.in_(above.select()), assets.c.kind == Kind.DATASET)
+    sources = find_assets(connection, query)
+    if any(one.id == dataset.id for one in sources):
+        return "this dataset"
+    if any(one.content_root == dataset.content_root for one in sources):
+        return "a copy of this dataset"
+    if dataset.name and any((one.organisation, one.name) == (dataset.organisation, dataset.name) for one in sources):
+        return "another version of this dataset"
+    return ""
+
+
+def _use_grant(caller: Caller, dataset: Asset, grant: EvaluationGrant, now: float, connection: sa.Connection) -> None:
+    """Raises Forbidden if the grant is used up. The lock lasts until the new evaluation is stored."""
+    lock(connection, f"evaluations {dataset.id} {grant.organisation}")
+    allowed = grant.terms.evaluations
+    if count_used(connection, dataset.id, grant.organisation) >= allowed:
+        raise Forbidden(f"{grant.organisation} has used all {allowed} evaluations: ask the dataset's owner for more")
+    note(connection, caller, "evaluate", dataset, now, detail={"organisation": grant.organisation})

@@ -1,0 +1,33 @@
+"""The fake runner's evaluations: the real evaluator, in this process instead of a sandbox."""
+
+import json
+import tempfile
+from pathlib import Path
+
+from polyshare.jobs import evaluation
+from polyshare.jobs.contract import Layout
+from polyshare.sandbox.limits import Limits
+
+
+def evaluate(options, inputs):
+    """The outputs, the metadata and the reason of a failure. `inputs` are bytes by channel and path."""
+    # Late, because most tests need no ONNX Runtime.
+    from polyshare.inference.evaluation.evaluating import evaluate as score
+    from polyshare.inference.evaluation.failure import Failure
+    from polyshare.inference.evaluation.request import Request
+
+    with tempfile.TemporaryDirectory() as folder:
+        layout = Layout(Path(folder))
+        layout.make()
+        for path, data in inputs.items():
+            (layout.data / path).parent.mkdir(parents=True, exist_ok=True)
+            (layout.data / path).write_bytes(data)
+        evaluation.run_of(None, layout, options, Limits(), layout.work / "log")
+        try:
+            request = Request.of(json.loads((layout.config / "options.json").read_bytes()))
+            found = score(layout.channel("translation"), layout.channel("test"), request)
+        except Failure as failure:
+            return {}, {evaluation.PROBLEM: failure.problem}, str(failure)
+        (layout.output / evaluation.FILE).write_text(json.dumps(found))
+        metadata = evaluation.keep_result(layout)
+        return {evaluation.FILE: (layout.model / evaluation.FILE).read_bytes()}, metadata, ""

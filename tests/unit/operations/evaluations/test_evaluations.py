@@ -1,0 +1,188 @@
+"""Requests, readers and leaderboards, with the real evaluator."""
+
+from contextlib import suppress
+
+import pytest
+
+from polyshare.catalogue import Catalogue
+from polyshare.disk.progress import Silent
+from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.check import Checked, check
+from polyshare.operations.recovery.rebuild import rebuild
+from tests.support.http_world import HttpWorld
+from tests.support.parcels import changed, text
+from tests.support.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate
+from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
+
+
+def viewers(world, evaluation):
+    found = set()
+    for caller in EVERYBODY:
+        with suppress(NotFound):
+            world.get("evaluate", f"/{evaluation.id}", caller)
+            found.add(caller.subject)
+    return found
+
+
+def test_an_evaluation_has_scores_intervals_a_baseline_and_groups(world):
+    found = evaluate(world, add_model(world), add_rows(world), by="town")
+    accuracy = found.scores["accuracy"]
+    assert (found.state, found.finished, found.rows, found.target) == ("evaluated", True, 150, "late")
+    assert (found.model, found.dataset, found.warnings) == ("acme/late@1", "acme/march@1", [])
+    assert accuracy.baseline < accuracy.low < accuracy.value == pytest.approx(GOOD_ACCURACY)
+    assert found.details.scores == found.scores
+    assert sum(group.rows for group in found.details.groups) == sum(map(sum, found.details.counts["confusion"])) == 150
+
+
+def test_the_same_request_gives_the_same_evaluation_unless_it_failed(world):
+    model, dataset = add_model(world), add_rows(world)
+    assert evaluate(world, model, dataset).id == evaluate(world, model, dataset, seconds=99).id
+    assert evaluate(world, model, dataset).id != evaluate(world, model, dataset, by="town").id
+    first, second = (evaluate(world, model, dataset, by="missing") for _ in range(2))
+    assert (first.id != second.id, first.state, "missing" in first.error) == (True, "failed", True)
+
+
+def test_only_the_folder_test_is_scored(world):
+    files = {"train/a.csv": text(ROWS).encode(), "test/a.csv": text(ROWS[50:]).encode()}
+    found = evaluate(world, add_model(world), world.dataset(files))
+    assert (found.rows, found.scores["accuracy"].value) == (100, 1)
+
+
+def test_it_warns_of_the_training_data_its_copies_and_its_versions(world):
+    trained_on = add_rows(world)
+    model = add_model(world, trained_on=[trained_on.id])
+    datasets = trained_on, add_rows(world, name="copy"), add_rows(world, rows=ROWS[9:])
+    found = [evaluate(world, model, one) for one in (*datasets, add_rows(world, rows=ROWS[5:], name="april"))]
+    kinds = ["this dataset", "a copy of this dataset", "another version of this dataset", None]
+    assert [one.trained_on for one in found] == kinds
+    assert [len(one.warnings) for one in found] == [1, 1, 1, 0]
+
+
+def test_requests_for_other_things_are_refused(world):
+    model, dataset = add_model(world), add_rows(world)
+    evaluation, untranslated = evaluate(world, model, dataset), world.imported()
+    for first, second, error in [
+        (dataset, dataset, "only models"),
+        (model, model, "not a dataset"),
+        (evaluation, dataset, "is an evaluation"),
+        (untranslated, dataset, "no ONNX translation"),
+    ]:
+        with pytest.raises((Invalid, Conflict), match=error):
+            evaluate(world, first, second)
+    with pytest.raises(Invalid, match="is an evaluation"):
+        world.post("register_model", "/", {"inputs": {"base": evaluation.id}, "image": IMAGE})
+
+
+@pytest.mark.parametrize(
+    ("of_model", "of_dataset", "expected"),
+    [
+        ("public", "public", {"alice", "bob", "rita", "ada", "carol", "dave", ""}),
+        ("public", "organisation", {"alice", "bob", "rita", "ada"}),
+        ("private", "public", {"alice", "ada"}),  # ada governs the dataset
+    ],
+)
+def test_its_readers_can_read_both_inputs_or_govern_the_dataset(world, of_model, of_dataset, expected):
+    found = evaluate(world, add_model(world, visibility=of_model), add_rows(world, visibility=of_dataset))
+    assert viewers(world, found) == world.readers(found.id) == expected
+    for action, body in (("visibility", {"visibility": "public"}), ("share", {"organisation": "other"})):
+        with pytest.raises(Invalid, match="readers of both"):
+            world.govern(action, found.id, body)
+
+
+def test_lists_and_lineages_for_released_clients_leave_evaluations_out(world):
+    dataset = add_rows(world)
+    found = evaluate(world, add_model(world), dataset)
+    assert found.id not in [one.id for one in world.get("catalogue", "/").assets]
+    assert world.get("catalogue", f"/{dataset.id}/lineage").children == []
+
+
+def test_revocations_show_in_evaluations_and_leaderboards(world):
+    model, dataset = add_model(world), add_rows(world)
+    found = evaluate(world, model, dataset)
+    evaluate(world, add_bad_model(world), dataset)
+    affected = world.govern("revoke", model.id, {"reason": "backdoor"}).descendants
+    assert found.id in [one.id for one in affected]
+    (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
+    assert [(one.rank, one.evaluation.model) for one in ranking.places] == [(1, "acme/late@2"), (None, "acme/late@1")]
+    world.govern("revoke", dataset.id, {"reason": "wrong labels"})
+    assert world.get("evaluate", f"/{found.id}").revoked == ["model", "dataset"]
+    assert status(world.ports, ALICE, found.id).sources_revoked
+    with pytest.raises(Conflict, match="backdoor"):
+        evaluate(world, model, dataset, by="town")
+
+
+def test_a_leaderboard_ranks_readable_models_and_shows_overlapping_intervals(world):
+    dataset = add_rows(world, visibility="public")
+    for model in (add_bad_model(world), add_model(world), add_model(world)):
+        evaluate(world, model, dataset)
+    evaluate(world, model, dataset, by="town")
+    hidden = evaluate(world, add_model(world, CAROL), dataset, CAROL)
+    (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard?sort=f1").rankings
+    places = [(one.rank, one.evaluation.model, one.overlaps) for one in ranking.places]
+    assert (ranking.metric, places) == ("f1", [(1, "acme/late@2", []), (1, "acme/late@3", []), (3, "acme/late@1", [])])
+    newest = world.get("evaluate", f"/{dataset.id}/evaluations").evaluations[0]
+    assert (newest.id, newest.model, newest.translation, newest.requested_by) == (hidden.id, None, None, "other")
+
+    few = add_rows(world, rows=ROWS[10:18], name="few")
+    for version in (1, 2):
+        evaluate(world, status(world.ports, ALICE, f"acme/late@{version}"), few)
+    (ranking,) = world.get("evaluate", f"/{few.id}/leaderboard").rankings
+    assert [one.overlaps for one in ranking.places] == [[], [1]]
+
+
+def test_scores_on_other_labels_get_a_ranking_of_their_own(world):
+    rows = [[*row, other[-1]] for row, other in zip(ROWS, changed(ROWS, "late", "no", range(70)), strict=True)]
+    table = text(rows, ["town", "shipped", "weight", "price", "late", "lost"])
+    model, dataset = add_model(world), world.dataset({"a.csv": table.encode()})
+    for parameters in ({}, {"target": "lost"}):
+        evaluate(world, model, dataset, parameters=parameters)
+    rankings = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
+    assert sorted(ranking.places[0].evaluation.target for ranking in rankings) == ["late", "lost"]
+
+
+def test_a_list_says_when_it_ranks_scores_from_different_rows(world):
+    for accuracy in (0.8, 0.9):
+        world.imported({"model.bin": b"%f" % accuracy}, metadata={"accuracy": accuracy, "layers": 2})
+    assert "different rows" in world.get("catalogue", "/?sort=accuracy").notice
+    assert world.get("catalogue", "/?sort=layers").notice is None
+
+
+def test_an_evaluation_keeps_its_dataset_from_pruning_but_not_its_model(world):
+    evaluate(world, add_model(world), add_rows(world))
+    add_model(world)
+    add_rows(world, rows=ROWS[1:])
+    pruned = [world.govern("prune", f"acme%2F{name}", {"keep": 1}, ADMIN).versions for name in ("late", "march")]
+    assert list(map(len, pruned)) == [1, 0]
+
+
+def test_evaluations_survive_the_loss_of_the_database(world, tmp_path):
+    model, dataset = add_model(world, CAROL), add_rows(world, visibility="public")
+    before = evaluate(world, model, dataset, CAROL)
+    queued = world.post("evaluate", "/", {"model": model.id, "dataset": dataset.id, "by": "town"}, CAROL)
+    world.runner.queue.clear()
+    world.catalogue = Catalogue(f"sqlite:///{tmp_path}/new.sqlite")  # a file, because `check` uses threads
+    world.ports = rebuilt_on(world.ports, world.catalogue)
+    rebuild(world.ports)
+    world.settle(sweeps=1)
+    assert world.get("evaluate", f"/{before.id}", CAROL) == before
+    assert world.get("evaluate", f"/{queued.id}", CAROL).scores == before.scores
+    world.govern("visibility", dataset.id, {"visibility": "private"})  # its registrant can't read it any more
+    assert check(world.ports, Checked(), Silent()) == []
+
+
+def test_pages_show_the_leaderboard_a_models_scores_and_the_details(tmp_path):
+    http = HttpWorld(tmp_path)
+    model, dataset = add_model(http.world), add_rows(http.world, rows=changed(ROWS, "town", "<b>Ashby", {1}))
+    found = evaluate(http.world, model, dataset, by="town")
+
+    def page(asset, **query):
+        reply = http.call("page", "GET", f"/assets/{asset.id}", caller=ALICE, query=query)
+        assert reply.status == 200
+        return reply.body.decode()
+
+    assert "acme/late@1</a>" in page(dataset, tab="leaderboard", sort="f1")
+    assert "accuracy 0.92 <small>" in page(model, tab="scores")
+    assert ("Confusion matrix" in page(found), "&lt;b&gt;Ashby" in page(found)) == (True, True)
+    for tab in ("card", "files", "training", "lineage", "settings"):
+        page(found, tab=tab)

@@ -1,0 +1,138 @@
+"""Aliases that require an evaluation, behind every door."""
+
+import pytest
+
+from polyshare.client.profile import save_profile
+from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
+from polyshare.operations.recovery.rebuild import rebuild
+from tests.support.parcels import HEADER, text
+from tests.support.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate
+from tests.support.vouched_registry import vouched_registry
+from tests.support.world import ADMIN, ALICE, CAROL
+
+
+def require(world, dataset, caller=ADMIN, **terms):
+    return world.govern("require", "acme%2Flate", {"alias": "production", "dataset": dataset.id, **terms}, caller)
+
+
+def promote(world, model):
+    return world.govern("alias", model.id, {"alias": "production"})
+
+
+def test_a_bound_needs_an_evaluation_that_meets_it(world):
+    good, bad, dataset = add_model(world), add_bad_model(world), add_rows(world)
+    require(world, dataset, where=["f1>=0.9"])
+    with pytest.raises(Conflict, match="Run: polyshare evaluate acme/late@1 --dataset acme/march@1 --wait"):
+        promote(world, good)
+    for model in (good, bad):
+        evaluate(world, model, dataset)
+    with pytest.raises(Conflict, match=r"the f1 of acme/late@2 \(0\.\d+\) is not >= 0.9"):
+        promote(world, bad)
+    with pytest.raises(Conflict, match="requires"):  # MLflow would serve it as the stage Production
+        world.govern("alias", bad.id, {"alias": "stage.production"})
+    assert promote(world, good).moves[0].version == 1
+    assert world.govern("alias", bad.id, {"alias": "staging"}).moves[0].version == 2
+
+
+def test_no_worse_compares_with_the_last_holder_even_after_a_removal(world):
+    good, bad, equal, dataset = add_model(world), add_bad_model(world), add_model(world), add_rows(world)
+    promote(world, good)
+    require(world, dataset, no_worse=["accuracy"])
+    for model in (bad, equal):
+        evaluate(world, model, dataset)
+    with pytest.raises(Conflict, match="acme/late@1 has none"):
+        promote(world, equal)
+    evaluate(world, good, dataset)
+    world.govern("unalias", "acme%2Flate@production", {})
+    with pytest.raises(Conflict, match="is worse than the accuracy of acme/late@1"):
+        promote(world, bad)
+    promote(world, equal)
+    world.govern("revoke", equal.id, {"reason": "backdoor"})
+    assert promote(world, bad).moves[0].version == 2  # a recall must not block the way back
+
+
+def test_easier_labels_another_version_and_revoked_evaluations_do_not_count(world):
+    model = add_model(world)
+    table = text([[*row, "yes" if row[2] > 20 else "no"] for row in ROWS], [*HEADER, "heavy"])
+    dataset = world.dataset({"a.csv": table.encode()}, name="march")
+    require(world, dataset, where=["accuracy>0.9"])
+    evaluate(world, model, dataset, parameters={"target": "heavy"})
+    evaluate(world, model, add_rows(world, rows=ROWS[50:]))
+    world.govern("revoke", evaluate(world, model, dataset).id, {"reason": "a mistake"})
+    with pytest.raises(Conflict, match="has none"):
+        promote(world, model)
+    evaluate(world, model, dataset)
+    world.govern("revoke", dataset.id, {"reason": "wrong labels"})
+    with pytest.raises(Conflict, match="an admin must change"):
+        promote(world, model)
+
+
+def test_only_admins_change_requirements_and_the_audit_log_has_the_changes(world):
+    model, dataset = add_model(world, visibility="public"), add_rows(world)
+    with pytest.raises(Forbidden):
+        require(world, dataset, ALICE, where=["f1>0"])
+    for terms in ({}, {"where": ["auc>0.9"]}, {"where": ["f1=0.9"]}, {"where": ["f1>high"]}, {"no_worse": ["x"]}):
+        with pytest.raises(Invalid):
+            require(world, dataset, **terms)
+    require(world, dataset, where=["f1>0.5"])
+    (held,) = require(world, dataset, where=["f1 >= 0.9, accuracy>0.8"]).requirements
+    assert (held.where, held.dataset) == (["f1>=0.9", "accuracy>0.8"], "acme/march@1")
+    assert world.get("govern", f"/{model.id}/aliases", CAROL).requirements == []
+    with pytest.raises(Forbidden):
+        world.govern("unrequire", model.id, {"alias": "production"})
+    assert (
+        world.govern("unrequire", model.id, {"alias": "production", "dataset": "acme/march"}, ADMIN).requirements == []
+    )
+    with pytest.raises(NotFound):
+        world.govern("unrequire", model.id, {"alias": "production"}, ADMIN)
+    actions = [entry.action for entry in world.get("govern", "/audit", ADMIN).entries]
+    assert actions[:3] == ["remove requirement", "require", "require"]
+    promote(world, model)
+
+
+def test_a_requirement_outlasts_the_erasure_of_its_version_and_the_database(world):
+    first, dataset = add_model(world), add_rows(world)
+    require(world, dataset, where=["f1>=0.9"])
+    second = add_bad_model(world)
+    world.govern("erase", first.id, {"confirm": first.id})
+    world.lose_database()
+    rebuild(world.ports)
+    with pytest.raises(Conflict, match="requires an evaluation"):
+        promote(world, second)
+
+
+def test_a_partners_requirement_compares_only_rounded_scores(world):
+    model, dataset = add_model(world, visibility="public"), add_rows(world, CAROL)
+    world.govern("share", dataset.id, {"organisation": "acme", "evaluate_only": {"evaluations": 5}}, CAROL)
+    exact = evaluate(world, model, dataset, CAROL).scores["f1"].value
+    require(world, dataset, where=["f1>=0.92"])
+    with pytest.raises(Conflict, match="has none"):
+        promote(world, model)
+    assert exact < evaluate(world, model, dataset).scores["f1"].value == 0.92
+    promote(world, model)
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*stages will be removed:FutureWarning")
+def test_the_hubs_tags_and_mlflows_aliases_and_stages_obey(tmp_path, monkeypatch):
+    from mlflow import MlflowClient, MlflowException
+
+    with vouched_registry(tmp_path / "registry") as (server, profile):
+        world = server.world
+        good, bad, dataset = add_model(world), add_bad_model(world), add_rows(world)
+        require(world, dataset, where=["f1>=0.9"])
+        for model in (good, bad):
+            evaluate(world, model, dataset)
+        tagged = server.call("hf", "POST", "/api/models/acme/late/tag/2", {"tag": "production"})
+        assert (tagged.status, b"is not >= 0.9" in tagged.body) == (409, True)
+
+        saved = {"url": profile.url, "token": profile.token, "ledger": profile.ledger, "organisation": "acme"}
+        save_profile(tmp_path / "profile.json", saved)
+        monkeypatch.setenv("POLYSHARE_CONFIG", str(tmp_path / "profile.json"))
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+        mlflow = MlflowClient(tracking_uri=server.url, registry_uri="polyshare:")
+        with pytest.raises(MlflowException, match=r"is not >= 0\.9"):
+            mlflow.set_registered_model_alias("late", "production", "2")
+        with pytest.raises(MlflowException, match=r"is not >= 0\.9"):
+            mlflow.transition_model_version_stage("late", "2", "Production")
+        assert mlflow.transition_model_version_stage("late", "1", "Production").current_stage == "Production"
