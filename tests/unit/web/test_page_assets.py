@@ -5,7 +5,8 @@ from html import unescape
 
 import pytest
 
-from polyshare.web.pages import charts, formats
+from polyshare.domain.scores import show_score
+from polyshare.web.pages import charts
 from tests.support.http_world import HttpWorld
 from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 from tests.unit.operations.uploads.test_packs import SMALL, Packed
@@ -75,7 +76,7 @@ def test_first_screen_has_state_visibility_aliases_licence_and_rounded_metrics(h
     [(0.99997, "0.99997"), (1.0, "1"), (123456.7, "123,457"), (-3.14159e-7, "-3.142e-07"), ("nan", "nan")],
 )
 def test_metrics_are_rounded(value, text):
-    assert formats.rounded(value) == text
+    assert show_score(value) == text
 
 
 def test_packed_dataset_lists_and_sends_its_real_files(http, tmp_path):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Iterable
 from typing import Any
@@ -21,16 +20,6 @@ def size(count: float) -> str:
 
 def date(at: float | None) -> str:
     return "" if at is None else time.strftime("%Y-%m-%d %H:%M", time.gmtime(at))
-
-
-def rounded(value: object) -> str:
-    """A metric with four significant digits, or more if it would otherwise look perfect: 0.99997 is not 1."""
-    if isinstance(value, bool) or not isinstance(value, int | float):
-        return str(value)
-    if 1000 <= abs(value) < 1e12:
-        return f"{value:,.0f}"
-    digits = math.ceil(-math.log10(1 - value)) + 1 if 0.9999 < value < 1 else 4
-    return f"{value:.{digits}g}"
 
 
 def headlines(names: Iterable[str]) -> list[str]:

@@ -10,6 +10,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from polyshare.domain.assets import ANONYMOUS
+from polyshare.domain.scores import show_ranks, show_score
 from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.web.pages import formats
 from polyshare.web.pages.answers import File, Page, Redirect
@@ -98,6 +99,7 @@ def _templates() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    for name in ("size", "date", "rounded", "headlines", "reference", "label"):
+    for name in ("size", "date", "headlines", "reference", "label"):
         found.filters[name] = getattr(formats, name)
+    found.filters |= {"rounded": show_score, "ranks": show_ranks}
     return found

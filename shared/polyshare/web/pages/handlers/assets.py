@@ -12,8 +12,11 @@ from polyshare import api
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
+from polyshare.operations.evaluations.leaderboard import leaderboard
+from polyshare.operations.evaluations.views import evaluations
 from polyshare.operations.governance import govern
 from polyshare.operations.reading.content import each_file
+from polyshare.operations.reading.evaluation import evaluation as evaluation_of
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.operations.reading.lineage import children, lacks_ancestors
@@ -27,15 +30,16 @@ from polyshare.web.pages import Page, charts, formats, trial, views
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
-_TABS = ("card", "files", "training", "onnx", "lineage", "settings")
+_TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "lineage", "settings")
 _FILES, _CURVES = 100, 12  # on one page
 _LOG, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes that are read, characters that are shown
 
 
 class AssetQuery(Query, frozen=True):
-    """The tab, and the part, the filter and the first row of the tab with the files."""
+    """The tab; the metric of the leaderboard; and the part, the filter and the first row of the files."""
 
     tab: str = ""
+    sort: str = ""
     part: str = ""
     q: str = ""
     start: Annotated[int, Meta(ge=0, le=10**8)] = 0
@@ -65,6 +69,10 @@ def asset(call: Call) -> Answer:
             values |= _card(call, document)
         if "onnx" in shown:
             values |= _onnx(call, document, values["translation"])
+        if tab == "scores":
+            values |= _scores(call, status)
+        if tab == "leaderboard":
+            values |= _leaderboard(call, status)
         if tab == "files":
             values |= _files(call, document)
     return Answer(200, Page("asset.html", values))
@@ -77,11 +85,15 @@ def progress(call: Call) -> Answer:
 
 
 def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bool) -> list[str]:
+    is_evaluation = status.kind == "evaluation"
+    has_files = document is not None and bool(files_of(document))
     offered = {
         "card": document is not None,
         "files": document is not None,
-        "training": status.kind in ("model", "translation") or not status.finished or document is None,
-        "onnx": document is not None and status.kind != "dataset" and bool(files_of(document)),
+        "training": status.kind in ("model", "translation", "evaluation") or not status.finished or document is None,
+        "onnx": has_files and status.kind != "dataset" and not is_evaluation,
+        "scores": has_files and status.kind != "dataset",
+        "leaderboard": document is not None and status.kind == "dataset",
         "lineage": document is not None,
         "settings": governs and not status.erased,
     }
@@ -97,6 +109,8 @@ def _chosen_tab(wanted: str, tabs: list[str], document: api.AssetDocument | None
     has_files = document is not None and files_of(document)
     if "training" in tabs and not has_files:
         return "training"
+    if document is not None and document.kind == "evaluation":
+        return "scores"
     return tabs[0]
 
 
@@ -160,6 +174,21 @@ def _onnx(call: Call, document: api.AssetDocument, translation: api.Relative | N
             found = document_of(call.ports, call.caller, translation.id)
             values = {"agreement": views.agreement(call.ports, call.caller, found), "onnx_facts": facts(found)}
     return values
+
+
+def _scores(call: Call, status: api.Status) -> dict[str, Any]:
+    """The details of an evaluation, or the evaluations of a model."""
+    if status.kind == "evaluation":
+        return {"scored": evaluation_of(call.ports, call.caller, status.id)}
+    return {"evaluations": evaluations(call.ports, call.caller, status.id)}
+
+
+def _leaderboard(call: Call, status: api.Status) -> dict[str, Any]:
+    """The rankings, and the evaluations without a place in them, such as those of a partner's models."""
+    found = leaderboard(call.ports, call.caller, status.id, call.query.sort)
+    ranked = {place.evaluation.id for ranking in found.rankings for place in ranking.places}
+    listed = evaluations(call.ports, call.caller, status.id).evaluations
+    return {"leaderboard": found, "unranked": [one for one in listed if one.id not in ranked]}
 
 
 def _training(call: Call, status: api.Status) -> dict[str, Any]:

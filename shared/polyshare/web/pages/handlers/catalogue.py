@@ -11,11 +11,10 @@ from urllib.parse import urlencode
 from msgspec import Meta
 
 from polyshare import api
-from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
 from polyshare.operations.mlaas import at_address
 from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.listing import listing
+from polyshare.operations.reading.listing import KINDS, listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
 from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.verify.document import side_by_side, training_of
@@ -61,7 +60,7 @@ def home(call: Call) -> Answer:
         "found": found,
         "words": query.q,
         "kind": query.kind,
-        "kinds": [one.label for one in Kind],
+        "kinds": KINDS,
         "states": list(STATES),
         "chosen": query.choices(),
         "next_page": _next_page(found, query.start),
