@@ -55,6 +55,11 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "lineage": ("cli.find.assets:lineage", "show the sources and derivatives of an asset"),
         "webhook": ("cli.find.webhooks:webhook", "get an HTTP request when an asset changes"),
     },
+    "Evaluate": {
+        "evaluate": ("cli.evaluate.evaluate:evaluate", "score a model on a dataset"),
+        "evaluations": ("cli.evaluate.lists:evaluations", "list the evaluations of a model, or on a dataset"),
+        "leaderboard": ("cli.evaluate.lists:leaderboard", "rank models by their scores on a dataset"),
+    },
     "Use": {
         "fetch": ("cli.use.fetch:fetch", "download and verify an asset"),
         "verify": ("cli.use.verify:verify", "check what is claimed of files, without trusting whoever sent them"),
@@ -63,7 +68,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
             "cli.use.export:export",
             "describe an asset for other tools: signatures, provenance, SBOM, Croissant",
         ),
-        "reproduce": ("cli.use.reproduce:reproduce", "repeat a training here, and compare the files"),
+        "reproduce": ("cli.use.reproduce:reproduce", "repeat a training or an evaluation here, and compare"),
         "disclose": ("cli.use.verify:disclose", "prove some metadata of an asset, and show nothing else"),
         "verifier": ("cli.use.verify:verifier", "write a web page that verifies files offline"),
         "audit-ledger": (
@@ -80,7 +85,7 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     },
     "Share": {
         "visibility": ("cli.share.govern:visibility", "make an asset private, visible to its organisation, or public"),
-        "share": ("cli.share.govern:share", "let another organisation read an asset"),
+        "share": ("cli.share.govern:share", "let another organisation read an asset, or evaluate on it"),
         "unshare": ("cli.share.govern:unshare", "end that"),
         "grants": ("cli.share.govern:grants", "list the organisations that can read an asset"),
         "alias": ("cli.share.aliases:alias", "name a version, such as production; aliases can be moved"),
@@ -192,6 +197,8 @@ def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
         extra = "cluster"
     elif command in ("run", "serve"):
         extra = "predict"
+    elif command == "share":
+        extra = "tables"
     elif command == "ledger":
         extra = "ledger"
     else:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
 from urllib.parse import urlencode
 
 from polyshare import api
-from polyshare.client import queries
+from polyshare.client import evaluations, queries
 from polyshare.client.connection import Connection
 from polyshare.client.endpoint import segment
 from polyshare.client.files.cache import Cache
@@ -402,6 +402,72 @@ class Client:
         )
         return self._endpoint.call("POST", "translate", "/", api.Registered, body, key=secrets.token_hex(16))
 
+    # == Evaluation ==
+    # An evaluation is a model's scores on a dataset, which the platform measures and records on the ledger.
+
+    def evaluate(
+        self,
+        model: str,
+        dataset: str,
+        *,
+        by: str | None = None,
+        parameters: Mapping[str, object] | None = None,
+        organisation: str | None = None,
+        allow_revoked: bool = False,
+        seconds: int | None = None,
+        memory: int | None = None,
+        wait: bool = False,
+    ) -> api.Evaluation:
+        """Queue an evaluation, or return the existing one. A failed job raises nothing: check `error`.
+
+        Example: `client.evaluate("acme/late@4", "acme/march", wait=True).scores["f1"].value`
+
+        Raises Conflict if the model has no finished translation, and Forbidden if a grant to evaluate is used up.
+
+        Args:
+            model: A reference to a model, or to one of its translations.
+            dataset: A reference to labelled data. If it has a folder `test`, only that folder is read.
+            by: A column. The rows of each of its values get scores too.
+            parameters: How to read the dataset, such as `{"target": "late"}`.
+            wait: Wait for the training, the translation and the scores. A model without a translation gets one.
+        """
+        if wait:
+            evaluations.wait_for_translation(self, model)
+        body = api.Evaluate(
+            model=model,
+            dataset=dataset,
+            by=by,
+            parameters=evaluations.as_texts(parameters),
+            organisation=organisation or self.profile.organisation,
+            allow_revoked=allow_revoked,
+            seconds=seconds,
+            memory=memory,
+        )
+        found = self._endpoint.call("POST", "evaluate", "/", api.Evaluation, body)
+        return evaluations.wait_for_scores(self, found) if wait else found
+
+    def evaluation(self, evaluation: str) -> api.Evaluation:
+        """An evaluation's state and scores, according to the registry. To prove them, use `fetch` and `verify`.
+
+        Args:
+            evaluation: Its UUID.
+        """
+        return self._endpoint.call("GET", "evaluate", segment(evaluation), api.Evaluation)
+
+    def evaluations(self, ref: str) -> api.Evaluations:
+        """The evaluations of a model, or on a dataset; newest first. A partner also gets the terms of its grant."""
+        return self._endpoint.call("GET", "evaluate", segment(ref) + "/evaluations", api.Evaluations)
+
+    def leaderboard(self, dataset: str, *, sort: str | None = None) -> api.Leaderboard:
+        """The models that you can read, ranked by their scores on one dataset.
+
+        Args:
+            dataset: A reference to the dataset.
+            sort: The metric to rank by. Default: `accuracy`, or `r2`.
+        """
+        path = segment(dataset) + "/leaderboard"
+        return self._endpoint.call("GET", "evaluate", path, api.Leaderboard, query={"sort": sort})
+
     # == Queries ==
     # Queries return the registry's answers without checking them against the ledger.
 
@@ -744,6 +810,35 @@ class Client:
         """
         return self._govern(ref, "share", api.Grants, api.Share(organisation=organisation, expires=expires))
 
+    def share_to_evaluate(
+        self,
+        ref: str,
+        organisation: str,
+        count: int,
+        *,
+        least_rows: int = api.LEAST_ROWS,
+        parameters: Mapping[str, object] | None = None,
+        show_columns: bool = False,
+        expires: float | None = None,
+    ) -> api.Grants:
+        """Let another organisation evaluate models on a dataset without reading it. This replaces its earlier grant.
+
+        Args:
+            organisation: The partner.
+            count: The number of its evaluations in all, including failed ones.
+            least_rows: An evaluation fails if the dataset has fewer labelled rows.
+            parameters: How the dataset is read, such as `{"target": "diagnosis"}`. The partner sees these.
+            show_columns: Show the partner the names and types of the columns. Needs the extra `tables`.
+            expires: The end of the grant, in Unix seconds. Default: never.
+        """
+        terms = api.EvaluationTerms(
+            evaluations=count, least_rows=least_rows, parameters=evaluations.as_texts(parameters)
+        )
+        if show_columns:
+            terms.columns = evaluations.columns_of(self, ref, terms.parameters)
+        body = api.Share(organisation=organisation, expires=expires, evaluate_only=terms)
+        return self._govern(ref, "share", api.Grants, body)
+
     def unshare(self, ref: str, organisation: str) -> api.Grants:
         """End a grant. Raises Conflict if there is none.
 
@@ -769,7 +864,9 @@ class Client:
         return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
 
     def set_alias(self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None) -> api.Aliases:
-        """Point `org/name@alias` at a version. Raises Conflict if it is unusable, and Invalid if it has no name.
+        """Point `org/name@alias` at a version. Raises Invalid if it has no name.
+
+        Raises Conflict if the version is unusable, or lacks the scores that the alias requires.
 
         Args:
             alias: A name such as `production`.
@@ -785,8 +882,48 @@ class Client:
         """Remove an alias. Raises Invalid unless `ref` has the form `org/name@alias`."""
         return self._govern(ref, "unalias", api.Aliases, None)
 
+    def require(
+        self,
+        ref: str,
+        dataset: str,
+        *,
+        where: Sequence[str] = (),
+        no_worse: Sequence[str] = (),
+        parameters: Mapping[str, object] | None = None,
+    ) -> api.Aliases:
+        """Let an alias move only to versions with good scores on a dataset. Raises Forbidden unless you are an admin.
+
+        Example: `client.require("acme/late@production", "acme/march", where=["f1>=0.9"], no_worse=["f1"])`
+
+        Args:
+            ref: `org/name@alias`. The alias need not exist yet.
+            dataset: A reference to the dataset. The requirement keeps the version that it means now.
+            where: Bounds of metrics.
+            no_worse: Metrics in which a version must be at least as good as the one that had the alias last.
+            parameters: Only evaluations with exactly these parameters count.
+        """
+        name, alias = evaluations.split_alias(ref)
+        body = api.Require(
+            alias=alias,
+            dataset=dataset,
+            where=evaluations.as_list(where),
+            no_worse=evaluations.as_list(no_worse),
+            parameters=evaluations.as_texts(parameters),
+        )
+        return self._govern(name, "require", api.Aliases, body)
+
+    def unrequire(self, ref: str, dataset: str | None = None) -> api.Aliases:
+        """Remove the requirements of an alias. Raises Forbidden unless you are an admin.
+
+        Args:
+            ref: `org/name@alias`.
+            dataset: Only the requirement on this dataset.
+        """
+        name, alias = evaluations.split_alias(ref)
+        return self._govern(name, "unrequire", api.Aliases, api.Unrequire(alias=alias, dataset=dataset))
+
     def cancel(self, ref: str) -> api.Governed:
-        """Cancel an upload, a training or a translation. Raises Conflict if it has finished.
+        """Cancel an upload or a job. Raises Conflict if it has finished.
 
         A running training gets SIGTERM, and its saved files are kept. If that takes over 25 seconds, this method
         returns before the training has ended: use `follow` to wait for it.
@@ -987,8 +1124,9 @@ class Client:
 
         Args:
             url: The receiver.
-            on: Some of `dataset`, `imported`, `trained`, `translated`, `failed`, `alias` and `revoked`. Default: all.
-            only: `org` or `org/name`: only these assets and their translations.
+            on: Some of `dataset`, `imported`, `trained`, `translated`, `evaluated`, `failed`, `alias` and `revoked`.
+                Default: all.
+            only: `org` or `org/name`: only these assets, and their translations and evaluations.
         """
         names = on.replace(",", " ").split() if isinstance(on, str) else on
         body = {"url": url, "on": names, "only": only, "organisation": organisation or self.profile.organisation}

@@ -12,7 +12,20 @@ import click
 from polyshare.api import Listed
 from polyshare.cli.attestations import print_attestations
 from polyshare.cli.document import describe, print_document, print_lineage
-from polyshare.cli.output import Output, cut, echo, fields, following, heading, label, next_page, table, when, with_json
+from polyshare.cli.output import (
+    Output,
+    cut,
+    echo,
+    fields,
+    following,
+    heading,
+    label,
+    next_page,
+    style,
+    table,
+    when,
+    with_json,
+)
 from polyshare.cli.share.aliases import current_aliases
 from polyshare.domain.manifest import LIST
 from polyshare.errors import NotFound, printable
@@ -61,6 +74,8 @@ def list_(
         columns = list(dict.fromkeys(field for a in found.assets for field in a.fields))
         rows = [_row(asset, columns) for asset in found.assets]
         table(["NAME", "KIND", "STATE", "VISIBILITY", "REGISTERED", "ID", *columns], rows)
+        if found.notice:
+            echo(f"{style('note', fg='yellow')}: {found.notice}")
         if found.cursor:
             next_page("list", words, **chosen, cursor=found.cursor)
         if found.truncated:

@@ -14,6 +14,7 @@ from polyshare.api import Status
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, following, label, style, when, with_json
+from polyshare.domain.assets import COMPLETE
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import printable
 
@@ -21,7 +22,6 @@ if TYPE_CHECKING:
     from polyshare.client import Client
 
 _LOG_LINES = 20
-_GOOD = ("registered", "trained", "translated")
 
 
 @click.command()
@@ -167,7 +167,7 @@ def _suggest_next_command(found: Status) -> None:
         following(f"polyshare status {found.id} --follow")
     elif found.report and found.state == "failed":
         following(f"polyshare fetch {found.id} --part report")
-    elif found.state in _GOOD and not found.erased:
+    elif found.state in COMPLETE and not found.erased:
         following(f"polyshare fetch {label(found.organisation, found.name, found.version, found.id)}")
 
 

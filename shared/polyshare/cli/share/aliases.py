@@ -1,4 +1,4 @@
-"""alias set, alias remove, alias list."""
+"""alias: set, remove, list, require and unrequire."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from pathlib import Path
 import click
 
 from polyshare.api import Aliases, AliasMove
+from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, cut, echo, table, when, with_json
+from polyshare.domain.scores import METRICS
 
 
 @click.group()
@@ -53,6 +55,38 @@ def list_(out: Output, ref: str) -> None:
     out.answer(found, lambda: _print(found))
 
 
+@alias.command(epilog="Example: polyshare alias require acme/late@production --dataset acme/march --where 'f1>=0.9'")
+@click.argument("ref", metavar="ORG/NAME@ALIAS")
+@click.option("--dataset", required=True, metavar="REF", help="The dataset of the evaluation, in its current version.")
+@click.option("--where", multiple=True, metavar="'METRIC>=VALUE'", help="A bound of a metric; repeatable.")
+@click.option(
+    "--no-worse",
+    multiple=True,
+    type=click.Choice(METRICS),
+    help="A version must be at least as good as the one that has the alias; repeatable.",
+)
+@reading_parameters
+@with_json
+def require(
+    out: Output, ref: str, dataset: str, where: tuple[str, ...], no_worse: tuple[str, ...], parameters: dict[str, str]
+) -> None:
+    """Let an alias move only to versions with good scores on a dataset. Only for admins."""
+    with out.client() as client:
+        found = client.require(ref, dataset, where=where, no_worse=no_worse, parameters=parameters)
+    out.answer(found, lambda: _print(found))
+
+
+@alias.command(epilog="Example: polyshare alias unrequire acme/late@production")
+@click.argument("ref", metavar="ORG/NAME@ALIAS")
+@click.option("--dataset", metavar="REF", help="Only the requirement on this dataset.")
+@with_json
+def unrequire(out: Output, ref: str, dataset: str | None) -> None:
+    """Remove the requirements of an alias. Only for admins."""
+    with out.client() as client:
+        found = client.unrequire(ref, dataset)
+    out.answer(found, lambda: _print(found))
+
+
 def current_aliases(moves: Sequence[AliasMove], asset: str) -> list[str]:
     """An asset's current aliases. `moves` are newest first."""
     newest = {move.alias: move for move in reversed(moves)}
@@ -69,7 +103,11 @@ def _print(found: Aliases) -> None:
         ends[move.alias] = move.at
     if rows:
         table(["ALIAS", "VERSION", "FROM", "UNTIL", "SET BY"], rows)
-    else:
+    elif not found.requirements:
         echo("none")
+    for one in found.requirements:
+        terms = [*one.where, *(f"no worse {metric}" for metric in one.no_worse)]
+        read = "".join(f", read with {name}={value}" for name, value in one.parameters.items())
+        echo(f"{one.alias} requires {' and '.join(terms)} on {one.dataset}{read}")
     if found.truncated:
         cut(f"only the newest {len(found.moves):,} changes are listed")

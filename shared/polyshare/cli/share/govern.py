@@ -8,7 +8,8 @@ from datetime import datetime
 
 import click
 
-from polyshare.api import Grants
+from polyshare.api import LEAST_ROWS, EvaluationGrant, Grant, Grants
+from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, echo, fields, following, next_page, style, table, when, with_json
 from polyshare.cli.units import read_seconds
 from polyshare.domain.assets import Visibility
@@ -18,12 +19,49 @@ from polyshare.domain.assets import Visibility
 @click.argument("ref")
 @click.argument("organisation")
 @click.option("--until", metavar="30d|2027-01-31", help="When the grant expires.  [default: never]")
+@click.option(
+    "--evaluate-only",
+    "count",
+    type=click.IntRange(1, 10_000),
+    metavar="N",
+    help="Allow N evaluations on this dataset in all, with rounded scores, instead of reading it.",
+)
+@click.option(
+    "--least-rows",
+    type=click.IntRange(10),
+    metavar="100",
+    help="With --evaluate-only: give no scores on fewer rows.  [default: 100]",
+)
+@click.option("--show-columns", is_flag=True, help="With --evaluate-only: show the names and types of the columns.")
+@reading_parameters
 @with_json
-def share(out: Output, ref: str, organisation: str, until: str | None) -> None:
-    """Let another organisation read an asset."""
+def share(
+    out: Output,
+    ref: str,
+    organisation: str,
+    until: str | None,
+    count: int | None,
+    least_rows: int | None,
+    show_columns: bool,
+    parameters: dict[str, str],
+) -> None:
+    """Let another organisation read an asset, or only evaluate its models on a dataset."""
     expires = _moment(until)
+    if count is None and (least_rows or show_columns or parameters):
+        raise click.UsageError("--least-rows, --show-columns and --param need --evaluate-only N")
     with out.client() as client:
-        found = client.share(ref, organisation, expires=expires)
+        if count is None:
+            found = client.share(ref, organisation, expires=expires)
+        else:
+            found = client.share_to_evaluate(
+                ref,
+                organisation,
+                count,
+                least_rows=least_rows or LEAST_ROWS,
+                parameters=parameters,
+                show_columns=show_columns,
+                expires=expires,
+            )
     out.answer(found, lambda: _print(found))
 
 
@@ -84,14 +122,27 @@ def audit(out: Output, organisation: str | None, asset: str | None, cursor: str 
 def _print(found: Grants) -> None:
     fields([("visibility", found.visibility), ("has the readers of", found.follows)])
     if found.grants:
-        rows = [
-            (g.organisation, g.by, when(g.at), when(g.expires) if g.expires is not None else "never")
-            for g in found.grants
-        ]
-        table(["SHARED WITH", "BY", "SINCE", "UNTIL"], rows)
+        table(["SHARED WITH", "BY", "SINCE", "UNTIL"], [_row(grant) for grant in found.grants])
+    if found.evaluate_only:
+        rows = [(*_row(grant), f"{grant.used} of {grant.terms.evaluations}") for grant in found.evaluate_only]
+        table(["MAY ONLY EVALUATE", "BY", "SINCE", "UNTIL", "USED"], rows)
+    for grant in found.evaluate_only:
+        _print_terms(grant)
     for translation, readers in found.wider_translations.items():
         echo(style(f"its translation {translation} is also readable by {readers}", fg="yellow"))
         following(f"polyshare grants {translation}")
+
+
+def _row(grant: Grant) -> tuple[str, ...]:
+    until = when(grant.expires) if grant.expires is not None else "never"
+    return grant.organisation, grant.by, when(grant.at), until
+
+
+def _print_terms(grant: EvaluationGrant) -> None:
+    if columns := ", ".join(f"{name} ({kind})" for name, kind in grant.terms.columns.items()):
+        echo(f"{grant.organisation} sees the columns {columns}")
+    if "target" not in grant.terms.parameters:
+        echo(f"{grant.organisation} is scored on the default labels; to name their column, add --param target=COLUMN")
 
 
 def _moment(text: str | None) -> float | None:

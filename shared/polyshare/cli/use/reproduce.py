@@ -23,9 +23,9 @@ _WORDS = {
 @with_json
 @with_attest
 def reproduce(out: Output, ref: str, attest: Attest) -> int:
-    """Repeat a training on this machine, and compare the files with the registered ones.
+    """Repeat a training or an evaluation on this machine, and compare the files with the registered ones.
 
-    The inputs are verified, and the training runs in the same environment without network. Exit code 0: the same
+    The inputs are verified, and the job runs in the same environment without network. Exit code 0: the same
     bytes; 1: other bytes; 2: other bytes, but this machine differs from the first, or the first run resumed from a
     lost attempt. --attest publishes it.
     """

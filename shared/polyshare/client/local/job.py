@@ -1,4 +1,4 @@
-"""A training in temporary folders of this machine, with verified inputs from the registry."""
+"""A job in temporary folders of this machine, with verified inputs from the registry."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from polyshare.jobs.saved import checkpoints_root
 from polyshare.sandbox import gpus
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Prepared, ignore_log
+from polyshare.sandbox.run import Finished, Prepared, Run, ignore_log
 from polyshare.sandbox.supervision import scratch
 from polyshare.verify.document import DOCUMENT, manifest_of
 
@@ -92,11 +92,15 @@ class LocalJob:
         limits: Limits,
         on_log: Callable[[str], None] = ignore_log,
     ) -> Finished:
-        """Run the training to its end. Ctrl-C cancels it: it then gets SIGTERM, as in a registry."""
-        sandbox = choose(prepared.reference)
+        """Run the training, as `execute` does."""
         run = contract.training(prepared, self.layout, invocation, self.channels, limits, self.log)
         if limits.gpus:
             run = gpus.granted(run, _first_gpus(limits.gpus))
+        return self.execute(run, on_log)
+
+    def execute(self, run: Run, on_log: Callable[[str], None] = ignore_log) -> Finished:
+        """Run a program to its end. Ctrl-C cancels it: it then gets SIGTERM, as in a registry."""
+        sandbox = choose(run.environment.reference)
         interrupted = threading.Event()
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(sandbox.run, run, cancelled=interrupted.is_set, on_log=on_log)

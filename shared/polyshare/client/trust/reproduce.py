@@ -1,4 +1,4 @@
-"""Repeats a training on this machine, in the same environment and from the same inputs, and compares the files."""
+"""Repeats a training or an evaluation here, in the same environment, from the same inputs, and compares it."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from polyshare.api import AssetDocument, Repeated
 from polyshare.client.local.job import LocalJob, local_job
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Invalid
-from polyshare.jobs import contract, outputs
+from polyshare.jobs import contract, evaluation, outputs
 from polyshare.jobs.record import START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
@@ -41,20 +41,21 @@ class Repetition:
 
 
 def reproduce(client: Client, ref: str | AssetDocument, cache: Path, say: Callable[[str], None]) -> Repetition:
-    """Repeat a training. `cache` is the folder of environments; `say` shows the progress of installing one.
+    """Repeat a job. `cache` is the folder of environments; `say` shows the progress of installing one.
 
-    Raises Invalid if `ref` is not a trained model, Conflict if the training fails here.
+    Raises Invalid if `ref` is neither a trained model nor an evaluation, Conflict if the job fails here.
     """
     document = client.checked_document(ref)
-    if document.kind != "model" or document.request is None or document.result is None or not files_of(document):
-        raise Invalid(f"{document.id} is not a trained model")
+    run = _RUNS.get(document.kind)
+    if run is None or document.request is None or document.result is None or not files_of(document):
+        raise Invalid(f"{document.id} is not a trained model or a finished evaluation")
     build = document.result.run["predicate"]["buildDefinition"]["internalParameters"]
     limits = Limits.from_json(build["limits"])
     if limits.gpus:
         raise Invalid(f"{document.id} was trained on a GPU: repeat it with polyshare model add --like {document.id}")
     with local_job(client) as job:
         start = _fetch(job, document)
-        _run(job, document.request.request, limits, cache, say)
+        run(job, document.request.request, limits, cache, say)
         found = outputs.survey(job.layout.model, contract.MODEL, most_bytes=limits.disk_bytes)
         if found.problems:
             raise Conflict(f"the training fails here: {found.problems[0]}")
@@ -98,7 +99,7 @@ def _fetch(job: LocalJob, document: AssetDocument) -> str:
     return start
 
 
-def _run(job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path, say: Callable[[str], None]) -> None:
+def _train(job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path, say: Callable[[str], None]) -> None:
     """Run the training. Raises Conflict if it fails."""
     invocation = contract.Invocation(
         request.get("parameters") or {}, request.get("program"), request.get("contract", 1)
@@ -111,3 +112,19 @@ def _run(job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path,
         raise KeyboardInterrupt
     if finished.status != "done":
         raise Conflict(f"the training fails here: {finished.reason}")
+
+
+def _evaluate(
+    job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path, say: Callable[[str], None]
+) -> None:
+    """Run the evaluation. Raises Conflict if it fails."""
+    prepared = prepare(request["environment"], cache, say)
+    finished = job.execute(evaluation.run_of(prepared, job.layout, request, limits, job.log))
+    if finished.status == "cancelled":
+        raise KeyboardInterrupt
+    if finished.status != "done":
+        raise Conflict(f"the evaluation fails here: {evaluation.failure_of(job.layout, finished).message}")
+    evaluation.keep_result(job.layout)
+
+
+_RUNS = {"model": _train, "evaluation": _evaluate}  # by the kind of a document

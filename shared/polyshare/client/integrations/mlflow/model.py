@@ -20,7 +20,7 @@ from polyshare.client import Client
 from polyshare.client.integrations.mlflow import names
 from polyshare.client.origins.mlflow_metadata import DELETED, MODEL, RUN, RUN_LINK, fields_of, read_model, tags_of
 from polyshare.domain.assets import COMPLETE, alias_in
-from polyshare.domain.foreign_aliases import from_alias
+from polyshare.domain.foreign_aliases import STAGE_PREFIX, from_alias
 from polyshare.errors import NotFound
 
 STAGES = ("Production", "Staging", "Archived")
@@ -28,7 +28,7 @@ STAGES = ("Production", "Staging", "Archived")
 
 def stage_aliases(stage: str) -> tuple[str, str]:
     """The aliases that can hold a stage, by precedence. The first is for a model that uses the second otherwise."""
-    return f"stage.{stage.lower()}", stage.lower()
+    return STAGE_PREFIX + stage.lower(), stage.lower()
 
 
 class Model:

@@ -1,0 +1,53 @@
+"""evaluate."""
+
+from __future__ import annotations
+
+import click
+
+from polyshare.cli.evaluate.scores import print_evaluation
+from polyshare.cli.options import reading_parameters
+from polyshare.cli.output import Output, with_json
+from polyshare.cli.units import duration, size
+
+
+@click.command(epilog="Example: polyshare evaluate acme/late@4 --dataset acme/march --by site --wait")
+@click.argument("model")
+@click.option("--dataset", required=True, metavar="REF", help="The labelled data; only its folder test, if it has one.")
+@click.option("--by", metavar="COLUMN", help="Also score the rows of each value of this column.")
+@reading_parameters
+@click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
+@click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
+@click.option("--organisation", metavar="ORG", help="The organisation that you act for.  [default: your own]")
+@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model or dataset.")
+@click.option("--wait", is_flag=True, help="Wait for the scores. A model is translated first, if necessary.")
+@with_json
+def evaluate(
+    out: Output,
+    model: str,
+    dataset: str,
+    by: str | None,
+    parameters: dict[str, str],
+    limit: str | None,
+    memory: str | None,
+    organisation: str | None,
+    allow_revoked: bool,
+    wait: bool,
+) -> int:
+    """Score a model on a dataset, and record the scores on the ledger.
+
+    The same request returns the same evaluation. Exit code 1: the evaluation failed.
+    """
+    with out.client() as client:
+        found = client.evaluate(
+            model,
+            dataset,
+            by=by,
+            parameters=parameters,
+            organisation=organisation,
+            allow_revoked=allow_revoked,
+            seconds=duration(limit),
+            memory=size(memory),
+            wait=wait,
+        )
+    out.answer(found, lambda: print_evaluation(found))
+    return 1 if found.error else 0

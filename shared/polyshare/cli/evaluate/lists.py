@@ -1,0 +1,114 @@
+"""evaluations and leaderboard."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import click
+
+from polyshare.api import Evaluation, EvaluationGrant, Evaluations, Leaderboard, Ranked, Ranking
+from polyshare.cli.evaluate.scores import interval, model_of, print_evaluation
+from polyshare.cli.output import Output, cut, echo, fields, following, heading, table, when, with_json
+from polyshare.domain.assets import Reference
+from polyshare.domain.scores import METRICS, show_ranks, show_score
+from polyshare.errors import Invalid, NotFound
+
+
+@click.command(epilog="Example: polyshare evaluations acme/late@4")
+@click.argument("ref")
+@with_json
+def evaluations(out: Output, ref: str) -> None:
+    """List the evaluations of a model, or on a dataset. With an evaluation's UUID, show its details."""
+    with out.client() as client:
+        with suppress(Invalid, NotFound):
+            if Reference.parse(ref).id:
+                one = client.evaluation(ref)
+                out.answer(one, lambda: print_evaluation(one))
+                return
+        found = client.evaluations(ref)
+    out.answer(found, lambda: _print_list(found))
+
+
+@click.command(epilog="Example: polyshare leaderboard acme/march --sort f1")
+@click.argument("dataset")
+@click.option("--sort", type=click.Choice(METRICS), help="The metric to rank by.  [default: accuracy, or r2]")
+@with_json
+def leaderboard(out: Output, dataset: str, sort: str | None) -> None:
+    """Rank the models that you can read by their scores on one dataset."""
+    with out.client() as client:
+        found = client.leaderboard(dataset, sort=sort)
+    out.answer(found, lambda: _print_leaderboard(found))
+
+
+def _print_list(found: Evaluations) -> None:
+    if found.grant:
+        _print_grant(found.grant)
+    rows = [
+        (model_of(one), one.dataset, _outcome(one), one.requested_by, when(one.created), one.id)
+        for one in found.evaluations
+    ]
+    if rows:
+        table(["MODEL", "DATASET", "SCORES", "REQUESTED BY", "TIME", "ID"], rows)
+    else:
+        echo("no evaluations")
+    if found.truncated:
+        cut(f"only the newest {len(rows):,} evaluations are listed")
+
+
+def _print_grant(grant: EvaluationGrant) -> None:
+    echo(f"You can evaluate on this dataset, but not read it: {grant.used} of {grant.terms.evaluations} are used.")
+    fields([("until", grant.expires and when(grant.expires)), *grant.terms.parameters.items()])
+    if grant.terms.columns:
+        table(["COLUMN", "TYPE"], list(grant.terms.columns.items()))
+    echo()
+
+
+def _outcome(found: Evaluation) -> str:
+    scores = ", ".join(f"{metric} {_value(found, metric)}" for metric in found.scores)
+    return "; ".join([scores or found.state, *_remarks(found)])
+
+
+def _value(found: Evaluation, metric: str) -> str:
+    value = found.scores[metric].value
+    return f"{value:g}" if found.rounded else show_score(value)
+
+
+def _remarks(found: Evaluation) -> list[str]:
+    remarks = [f"{part} REVOKED" for part in found.revoked]
+    if found.trained_on:
+        remarks.append(f"trained on {found.trained_on}")
+    return remarks
+
+
+def _print_leaderboard(found: Leaderboard) -> None:
+    for ranking in found.rankings:
+        _print_ranking(found.dataset, ranking)
+    if not found.rankings:
+        echo(f"no model that you can read has scores on {found.dataset}")
+        following(f"polyshare evaluate MODEL --dataset {found.dataset} --wait")
+    if found.truncated:
+        cut("only the newest evaluations are ranked")
+
+
+def _print_ranking(dataset: str, ranking: Ranking) -> None:
+    first = ranking.places[0].evaluation
+    facts = ["rounded scores"] if first.rounded else [f"{first.rows:,} rows"]
+    if first.target:
+        facts.append(f"labels in {first.target}")
+    facts += [f"{name}={value}" for name, value in first.parameters.items() if name != "target"]
+    heading(f"{dataset}: {', '.join(facts)}")
+    others = [metric for metric in first.scores if metric != ranking.metric]
+    rows = [_place(place, ranking.metric, others) for place in ranking.places]
+    if not first.rounded:
+        trivial = [show_score(first.scores[metric].baseline) for metric in (ranking.metric, *others)]
+        rows.append(["", "(baseline)", trivial[0], "", *trivial[1:], ""])
+    table(["RANK", "MODEL", ranking.metric, "95% INTERVAL", *others, ""], rows)
+
+
+def _place(place: Ranked, metric: str, others: list[str]) -> list[object]:
+    found, remarks = place.evaluation, _remarks(place.evaluation)
+    if place.overlaps:
+        remarks.append(f"within the interval of {show_ranks(place.overlaps)}")
+    more = [_value(found, other) for other in others]
+    scores = _value(found, metric), interval(found.scores[metric]), *more
+    return [place.rank or "–", model_of(found), *scores, "; ".join(remarks)]

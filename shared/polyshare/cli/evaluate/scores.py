@@ -1,0 +1,106 @@
+"""Prints an evaluation."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from polyshare.api import Evaluation, Score, Scoring
+from polyshare.cli.output import echo, fields, following, heading, style, table
+from polyshare.domain.scores import show_score
+
+HIDDEN_MODEL = "(a model that you can't read)"
+_WIDEST_BAR = 40  # characters
+_MOST_CLASSES = 12  # a larger confusion matrix doesn't fit a terminal
+
+
+def print_evaluation(found: Evaluation) -> None:
+    for part in found.revoked:
+        echo(style(f"its {part} is REVOKED" if part != "evaluation" else "REVOKED", fg="red", bold=True))
+    rows = None if found.rows is None else f"{found.rows:,}"
+    fields(
+        [
+            ("evaluation", found.id),
+            ("model", model_of(found)),
+            ("dataset", found.dataset),
+            ("labels", found.target or None),
+            ("rows", rows),
+            ("state", None if found.scores else found.state),
+        ]
+    )
+    if found.error:
+        echo(f"{style('failed', fg='red', bold=True)}: {found.error}")
+    if found.scores:
+        echo()
+        _print_scores(found)
+    if found.details:
+        _print_details(found.details)
+    for warning in found.warnings:
+        echo(f"{style('warning', fg='yellow', bold=True)}: {warning}")
+    following(f"polyshare leaderboard {found.dataset}" if found.finished else f"polyshare evaluations {found.id}")
+
+
+def model_of(found: Evaluation) -> str:
+    name = found.model or found.translation or HIDDEN_MODEL
+    return f"{name} ({found.reduced_to})" if found.reduced_to else name
+
+
+def interval(score: Score) -> str:
+    if score.low is None or score.high is None:
+        return ""
+    return f"{show_score(score.low)} to {show_score(score.high)}"
+
+
+def _print_scores(found: Evaluation) -> None:
+    if found.rounded:
+        table(["METRIC", "SCORE"], [(metric, f"{score.value:g}") for metric, score in found.scores.items()])
+        echo("The scores are rounded, because you can't read the dataset.")
+        return
+    rows = [
+        (metric, show_score(score.value), interval(score), show_score(score.baseline))
+        for metric, score in found.scores.items()
+    ]
+    table(["METRIC", "SCORE", "95% INTERVAL", "BASELINE"], rows)
+
+
+def _print_details(details: Scoring) -> None:
+    if "confusion" in details.counts:
+        _print_confusion(details.counts)
+    if "residuals" in details.counts:
+        _print_residuals(details.counts)
+    if details.groups:
+        _print_groups(details)
+    if details.notices:
+        echo()
+    for notice in details.notices:
+        echo(f"{style('notice', dim=True)}: {notice}")
+
+
+def _print_confusion(counts: Mapping[str, Any]) -> None:
+    classes = [str(name)[:20] for name in counts["classes"]]
+    if len(classes) > _MOST_CLASSES:
+        echo(f"The confusion matrix of {len(classes)} classes is on the web page, and in --json.")
+        return
+    heading("rows by true class (left) and predicted class (top)")
+    table(["", *classes], [(name, *row) for name, row in zip(classes, counts["confusion"], strict=True)])
+
+
+def _print_residuals(counts: Mapping[str, Any]) -> None:
+    heading("true minus predicted value")
+    edges, highest = counts["edges"], max(counts["residuals"]) or 1
+    rows = [
+        (f"{edges[at]:.3g} to {edges[at + 1]:.3g}", count, "#" * round(_WIDEST_BAR * count / highest))
+        for at, count in enumerate(counts["residuals"])
+        if count
+    ]
+    table(["RESIDUAL", "ROWS", ""], rows)
+
+
+def _print_groups(details: Scoring) -> None:
+    heading(f"by {details.by}")
+    main, *others = details.scores
+    rows = []
+    for group in details.groups:
+        score, more = group.scores[main], [show_score(group.scores[metric].value) for metric in others]
+        rows.append((group.name or "(empty)", f"{group.rows:,}", show_score(score.value), interval(score), *more))
+    table(["GROUP", "ROWS", main, "95% INTERVAL", *others], rows)

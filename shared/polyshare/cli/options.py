@@ -1,0 +1,25 @@
+"""Options that several commands share."""
+
+from __future__ import annotations
+
+import click
+
+from polyshare.domain.values import read_pairs
+from polyshare.errors import Invalid
+
+
+def _read_parameters(_context: click.Context, _option: click.Parameter, pairs: tuple[str, ...]) -> dict[str, str]:
+    try:
+        return {name: str(value) for name, value in read_pairs(pairs, str).items()}
+    except Invalid as error:
+        raise click.BadParameter(error.message) from error
+
+
+reading_parameters = click.option(
+    "--param",
+    "parameters",
+    multiple=True,
+    metavar="NAME=VALUE",
+    callback=_read_parameters,
+    help="How to read the dataset, such as target=COLUMN for its labels; repeatable.",
+)

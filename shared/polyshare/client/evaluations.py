@@ -1,0 +1,79 @@
+"""The steps of the methods of `Client` about evaluations."""
+
+from __future__ import annotations
+
+import json
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from polyshare import api
+from polyshare.domain.assets import Kind, Reference, State
+from polyshare.errors import Conflict, Invalid
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
+
+_FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 2.0  # seconds between two requests
+
+
+def as_texts(parameters: Mapping[str, object] | None) -> dict[str, str]:
+    """Parameters of the reader, as a user would type them."""
+    texts = {}
+    for name, value in (parameters or {}).items():
+        is_list = isinstance(value, list | tuple)
+        texts[name] = json.dumps(value) if is_list or isinstance(value, bool) else str(value)
+    return texts
+
+
+def as_list(texts: Sequence[str]) -> list[str]:
+    return [texts] if isinstance(texts, str) else list(texts)
+
+
+def split_alias(reference: str) -> tuple[str, str]:
+    """The name and the alias of org/name@alias. Raises Invalid."""
+    alias = Reference.parse(reference).alias
+    if alias is None:
+        raise Invalid(f"{reference} is not an alias: write org/name@alias")
+    return reference.partition("@")[0], alias
+
+
+def wait_for_translation(client: Client, model: str) -> None:
+    """Wait until a model is trained and translated. Raises Conflict if its training fails."""
+    *_, status = client.follow(model)
+    if status.state == State.FAILED:
+        raise Conflict(f"{model} failed: {status.reason}")
+    if status.kind in (Kind.MODEL.label, Kind.IMPORTED_MODEL.label):
+        *_, status = client.follow(status.translation or client.translate(status.id).id)
+
+
+def wait_for_scores(client: Client, evaluation: api.Evaluation) -> api.Evaluation:
+    """A partner can't read an evaluation's status, so this repeats the request instead of following the status."""
+    pause = _FIRST_PAUSE
+    while not evaluation.finished:
+        time.sleep(pause)
+        pause = min(pause * 1.5, _LONGEST_PAUSE)
+        evaluation = client.evaluation(evaluation.id)
+    return evaluation
+
+
+def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> dict[str, str]:
+    """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
+    from polyshare.data import columns, layout
+    from polyshare.data.files.sources import Source, is_clutter
+    from polyshare.data.report import Refused, Report
+
+    document = client.checked_document(dataset)
+    files = [Source(file.path, Path()) for file in client.files(document) if not is_clutter(file.path)]
+    try:
+        splits = layout.tables(files, Report())
+        first = min(splits.get("test") or splits.get("train") or (), key=layout.rank, default=None)
+        if first is None:
+            raise Invalid(f"{dataset} has no table, so it has no columns to show")
+        with tempfile.TemporaryDirectory(prefix="polyshare-columns-") as folder:
+            client.fetch(document, folder, paths=[first.name])
+            return columns.describe(Path(folder, first.name), parameters)
+    except Refused as error:
+        raise Invalid(str(error)) from error
