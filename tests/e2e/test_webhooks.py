@@ -1,7 +1,6 @@
 """Webhooks of a real registry, read with the libraries that receivers use."""
 
 import re
-import socket
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -12,6 +11,7 @@ from standardwebhooks import Webhook
 
 from tests.support.http_server import free_port
 from tests.support.machine import Machine, wait_until
+from tests.support.parcels import changed, parcels, text, write
 from tests.support.paths import ROOT
 from tests.support.receiver import receiving
 
@@ -58,24 +58,25 @@ def test_slow_receivers_delay_nobody_else(machine):
             client.remove_webhook(hook.id)
 
 
-def test_the_example_retrains_on_a_new_version(machine):
-    digits, port = ROOT / "examples/digits", free_port()
-    command = [sys.executable, ROOT / "examples/retrain.py", "local/digits", "local/forest", str(port)]
+def test_the_example_promotes_only_a_model_that_is_no_worse(machine, tmp_path):
+    def add(name, rows):
+        client.add_dataset(write(tmp_path / name, {"rows.csv": text(rows)}), name=name)
+
+    arguments = "local/parcels", "local/late@production", "local/holdout", str(free_port())
+    command = [sys.executable, ROOT / "examples/promote.py", *arguments]
+    wrong = {"yes": "no", "no": "yes"}.get
     with machine.client() as client:
-        first = client.add_dataset(digits, name="digits")
-        list(client.follow(client.add_model(dataset=first.id, image="uv:sklearn", name="forest", translate=False).id))
+        add("holdout", parcels(seed=1))
+        add("parcels", changed(parcels(seed=2), "late", wrong, range(60)))
+        client.add_model(dataset="local/parcels", image="uv:sklearn", name="late")
         with subprocess.Popen(command, env=machine.environ, stdout=subprocess.PIPE, text=True) as example:
             try:
-                wait_until(lambda: is_listening(port))
-                second = client.add_dataset(digits / "train", name="digits")
-                model = re.fullmatch(r"training (\S+) on local/digits@2\n", example.stdout.readline())[1]
+                lines = [example.stdout.readline() for _ in range(2)]
+                for rows in (parcels(seed=3), changed(parcels(seed=4), "late", wrong)):
+                    add("parcels", rows)
+                    lines += [example.stdout.readline() for _ in range(2)]
             finally:
                 example.kill()
-        assert [*client.follow(model)][-1].state == "trained"
-        assert client.document("local/forest@2").id == model
-        assert second.id in {relative.id for relative in client.document(model).lineage}
-
-
-def is_listening(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+        assert lines[2:4] == ["training local/late@2 on local/parcels@2\n", "promoted local/late@2\n"]
+        assert re.match(r"not promoted: .* the f1 of local/late@3 .* is worse than the f1 of local/late@2", lines[5])
+        assert client.document("local/late@production").version == 2
