@@ -14,7 +14,7 @@ from polyshare.data.report import Report, counted, listed
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
 
-FOLDERS = "the names of the folders"  # the origin of labels that have a conventional order
+FOLDERS = "the list of folders"  # the origin of labels that have a conventional order
 _NONE = -1  # the position of a label that matches no class
 _TRUTHS = {
     word: truth

@@ -114,11 +114,12 @@ class Task:
             is_vector = self._width > 1 and self._width in self._shape
             if self._output.is_label or name == _QUANTITIES or not is_vector:
                 raise Failure("task", f"the output {name!r} has {self._width} values for each row; {_SUPPORTED}")
-            if not (self._output.is_probability or stated or self._fits_labels()):
+            are_scores = self._output.is_probability or self._classes is not None
+            if not (are_scores or stated or self._fits_labels()):
                 raise Failure(
                     "task",
-                    f"the output {name!r} has {self._width} numbers for each row, and {self._labels.origin} doesn't "
-                    "have as many classes. If these numbers are scores of classes, use --param task=classification",
+                    f"the output {name!r} has {self._width} numbers for each row, and the labels don't have as many "
+                    "classes. If these numbers are scores of classes, use --param task=classification",
                 )
             return True
         if self._output.is_label:
