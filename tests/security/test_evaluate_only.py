@@ -51,7 +51,7 @@ def test_no_route_shows_the_marker_to_the_partner(tmp_path):
     models = {
         None: translation(),
         "inputs": translation(weight="ward"),  # the reader quotes the cell that is no number
-        "task": translation() | {"model.onnx": echo},
+        "labels": translation() | {"model.onnx": echo},
         "model": translation() | {"model.onnx": b"no model"},
     }
     with receiving() as receiver:
@@ -148,6 +148,14 @@ def test_the_end_of_a_grant_stops_requests_and_waiting_jobs(world):
     world.govern("revoke", dataset.id, {"reason": MARKER})
     with pytest.raises(Conflict, match="is revoked: ask"):
         evaluate(world, model, dataset, CAROL)
+
+
+def test_a_member_of_two_partners_uses_the_grant_of_the_named_one(world):
+    dataset, model = add_rows(world), add_model(world, CAROL)
+    grant(world, dataset)
+    world.govern("share", dataset.id, {"organisation": "aaa", "evaluate_only": {"evaluations": 1}})
+    both = Caller("carol", {"aaa": Role.PUBLISHER, "other": Role.PUBLISHER})
+    assert evaluate(world, model, dataset, both, organisation="other").requested_by == "other"
 
 
 def test_a_grant_that_would_hide_nothing_is_refused(world):

@@ -10,6 +10,8 @@ from polyshare.api.common import Address, Id, Name, Organisation, Ref, Request, 
 from polyshare.api.govern import Column, EvaluationGrant, ReadingParameters
 from polyshare.domain.notebook_tables import table
 
+EvaluationPart = Literal["evaluation", "model", "dataset"]
+
 
 class Evaluate(Request, kw_only=True, omit_defaults=True):
     """Score a model's ONNX translation on a dataset, or on its folder `test` if it has one."""
@@ -83,7 +85,8 @@ class Evaluation(Shown, kw_only=True):
     reduced_to: str | None = None
     """float16 or int8, if the translation is a smaller one."""
     dataset: str
-    revoked: list[Literal["evaluation", "model", "dataset"]] = []
+    revoked: list[EvaluationPart] = []
+    erased: list[EvaluationPart] = []
     rounded: bool = False
     """The caller can't read the dataset, and gets only rounded scores, or an error from a fixed list."""
     scores: dict[str, Score] = {}

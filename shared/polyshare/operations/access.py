@@ -5,7 +5,7 @@ Without read access, an asset appears not to exist: both cases raise the same No
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias
 
 import sqlalchemy as sa
@@ -16,10 +16,9 @@ from polyshare.catalogue.tables import aliases, assets, audit, field_values, gra
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
-from polyshare.operations.evaluation_rule import reads_evaluation
+from polyshare.operations.evaluation_rule import governs_with_evaluations, reads_evaluation
 from polyshare.operations.rule import (
     BY_READER,
-    governable,
     granted_to,
     is_offered,
     models_of,
@@ -126,7 +125,7 @@ def find_to_govern(
     statements, values = _named(reference)
     if unfinished and statements is _PLAIN:
         statements = (_UNFINISHED, *_PLAIN)
-    governs = governable(caller, now)
+    governs = governs_with_evaluations(caller, now)
     for statement in statements:
         query = statement.add_columns(governs.label("governs")).where(governs | BY_READER)
         if row := connection.execute(query, values | reader(caller, now)).first():
@@ -143,6 +142,14 @@ def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, 
     rows = connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}).all()
     rows = sorted(rows, key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
     return next((row.id for row in rows if is_offered(row.fields, caller)), None)
+
+
+def current_aliases(connection: sa.Connection, ids: sa.Select[Any] | Sequence[str]) -> Sequence[sa.Row[Any]]:
+    """The rows of the aliases that point to these assets now."""
+    later = aliases.alias()
+    same = (later.c[name] == aliases.c[name] for name in ("organisation", "name", "alias"))
+    is_current = ~aliases.c.removed & ~sa.exists().where(*same, later.c.at > aliases.c.at)
+    return connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current)).all()
 
 
 def requester(job: Job, asset: Asset) -> Caller:

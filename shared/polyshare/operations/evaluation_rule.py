@@ -24,6 +24,12 @@ def reads_evaluation(caller: Caller, now: float) -> Condition:
     return _IS_EVALUATION & (reads_both | _its_input(TEST, governable(caller, now)))
 
 
+def governs_with_evaluations(caller: Caller, now: float) -> Condition:
+    """As `governable`. Those who govern a dataset also govern its evaluations, which can quote it."""
+    governs = governable(caller, now)
+    return governs | (_IS_EVALUATION & _its_input(TEST, governs))
+
+
 def is_its_partner(caller: Caller, now: float) -> Condition:
     """The asset is an evaluation that the caller's organisation requested by a grant, of a model that they can read."""
     is_own = REQUESTED_BY.in_(list(caller.organisations))
@@ -34,9 +40,9 @@ def requested_by(partner: str) -> Condition:
     return (assets.c.kind == Kind.EVALUATION) & (partner == REQUESTED_BY)
 
 
-def has_input(asset: str) -> Condition:
-    """The asset was made from this one. An index answers this."""
-    return assets.c.id.in_(sa.select(parents.c.asset).where(parents.c.parent == asset))
+def has_input(*ids: str) -> Condition:
+    """The asset was made from one of these. An index answers this."""
+    return assets.c.id.in_(sa.select(parents.c.asset).where(parents.c.parent.in_(ids)))
 
 
 def evaluable(organisations: list[str], now: float) -> Condition:

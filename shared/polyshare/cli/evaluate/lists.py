@@ -74,7 +74,7 @@ def _value(found: Evaluation, metric: str) -> str:
 
 
 def _remarks(found: Evaluation) -> list[str]:
-    remarks = [f"{part} REVOKED" for part in found.revoked]
+    remarks = [f"{part} REVOKED" for part in found.revoked] + [f"{part} erased" for part in found.erased]
     if found.trained_on:
         remarks.append(f"trained on {found.trained_on}")
     return remarks

@@ -89,7 +89,7 @@ def _print_residuals(counts: Mapping[str, Any]) -> None:
     heading("true minus predicted value")
     edges, highest = counts["edges"], max(counts["residuals"]) or 1
     rows = [
-        (f"{edges[at]:.3g} to {edges[at + 1]:.3g}", count, "#" * round(_WIDEST_BAR * count / highest))
+        (f"{show_score(edges[at])} to {show_score(edges[at + 1])}", count, "#" * round(_WIDEST_BAR * count / highest))
         for at, count in enumerate(counts["residuals"])
         if count
     ]

@@ -9,9 +9,9 @@ from typing import Any
 from polyshare.data.options import Options
 from polyshare.inference.evaluation.failure import Failure, reported_as
 
-# The reader's other parameters choose rows, or only concern a training.
-BLIND_PARAMETERS = ("target", "task", "text", "drop", "numbers", "charset", "separator", "decimal", "dates")
-PARAMETERS = (*BLIND_PARAMETERS, "header")  # scores with and without the first row would reveal that row
+# The reader's other parameters only concern a training.
+PARAMETERS = ("target", "task", "text", "drop", "numbers", "missing", "decimal", "dates")
+PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
 
 
 @dataclass(frozen=True)
@@ -28,20 +28,27 @@ class Request:
     def of(cls, document: Mapping[str, Any]) -> Request:
         """From the JSON of the options. Raises Failure naming a parameter that is not allowed, or invalid."""
         parameters = {name: _as_typed(value) for name, value in document["parameters"].items()}
-        allowed = BLIND_PARAMETERS if document["blind"] else PARAMETERS
-        for name in parameters:
-            if name not in allowed:
-                usable = ", ".join(allowed)
-                raise Failure("data", f"an evaluation scores all rows, and has no parameter {name!r}; use {usable}")
-        request = cls(document["rules"], parameters, document["by"], document["least_rows"], document["blind"])
-        with reported_as("data"):
-            Options.of(request.reading)
-        return request
+        check_parameters(parameters)
+        return cls(document["rules"], parameters, document["by"], document["least_rows"], document["blind"])
 
     @property
     def reading(self) -> dict[str, str]:
         """The parameters that the reader of files knows."""
-        return {name: value for name, value in self.parameters.items() if name != "text"}
+        return _reading(self.parameters)
+
+
+def check_parameters(parameters: Mapping[str, str]) -> None:
+    """Raises Failure naming a parameter that is unknown or invalid."""
+    allowed = (*PARAMETERS, *PARAMETERS_OF_FILES)
+    for name in parameters:
+        if name not in allowed:
+            raise Failure("data", f"an evaluation has no parameter {name!r}; use {', '.join(allowed)}")
+    with reported_as("data"):
+        Options.of(_reading(parameters))
+
+
+def _reading(parameters: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in parameters.items() if name != "text"}
 
 
 def _as_typed(value: object) -> str:

@@ -42,7 +42,9 @@ class Tables:
     def __init__(self, predictor: Predictor, request: Request, report: Report) -> None:
         self._predictor, self._request, self._report = predictor, request, report
         self._model = predictor.reader(Report(), request.reading)
-        self._options = Options.of(request.reading) if request.blind else self._model.options
+        self._options = stated = Options.of(request.reading)
+        if not request.blind:  # no model may choose its rows, by a sheet or by the texts of missing labels
+            self._options = replace(self._model.options, sheet=stated.sheet, missing=stated.missing)
         self._target = self._options.target
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:

@@ -17,10 +17,11 @@ GRANTED = "share to evaluate"  # a change in the journal, and an action in the a
 
 
 def find_evaluable(
-    connection: sa.Connection, caller: Caller, reference: str, now: float
+    connection: sa.Connection, caller: Caller, reference: str, now: float, preferred: str | None = None
 ) -> tuple[Asset, EvaluationGrant | None]:
     """An asset that the caller can read; or else a dataset that they can evaluate on, with that grant.
 
+    Of several grants, it is that of the `preferred` organisation, or else of the caller's highest role.
     Raises NotFound as `find` does.
     """
     try:
@@ -30,7 +31,8 @@ def find_evaluable(
         if dataset is None:
             raise
     valid = [grant for grant in grants_of(connection, dataset.id) if grant.expires is None or grant.expires > now]
-    return dataset, next(grant for grant in valid if grant.organisation in caller.organisations)
+    own = [grant for grant in valid if grant.organisation in caller.organisations]
+    return dataset, max(own, key=lambda one: (one.organisation == preferred, caller.organisations[one.organisation]))
 
 
 def grants_of(connection: sa.Connection, dataset: str) -> list[EvaluationGrant]:

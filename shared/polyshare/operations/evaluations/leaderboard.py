@@ -26,7 +26,7 @@ def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") 
             raise Invalid(f"{reference} is no dataset: polyshare evaluations {reference} shows a model's scores")
         usable = has_input(dataset.id), assets.c.state == State.EVALUATED, assets.c.revoked.is_(None)
         found = seen(connection, caller, usable, now, MOST_LISTED + 1)
-    readable = [one for one in found[:MOST_LISTED] if one.translation is not None]
+    readable = [one for one in found[:MOST_LISTED] if one.translation is not None and "model" not in one.erased]
     rankings = [_ranking(comparable, metric) for comparable in _comparable(readable)]
     rankings.sort(key=lambda ranking: -len(ranking.places))
     return Leaderboard(dataset.reference, rankings, truncated=len(found) > MOST_LISTED)

@@ -23,12 +23,13 @@ from polyshare.domain.assets import Caller, Kind, Role, State
 from polyshare.domain.conditions import Condition, read_conditions
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.domain.scores import METRICS, merit
-from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import chosen_translation, note
+from polyshare.operations.access import chosen_translation, current_aliases, note
 from polyshare.operations.documents import REQUIREMENT
 from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
 from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.views import result_of, scores_of
 
 REQUIRED = "requirement"  # a change in the journal
@@ -44,7 +45,7 @@ class _Scored:
 
     model: Asset
     scores: Mapping[str, float]
-    target: object
+    labels: tuple[object, object]  # their column and their number
     is_shown: bool  # whether a message to the caller may contain the scores
 
     def show(self, metric: str) -> str:
@@ -62,7 +63,8 @@ def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asse
             raise Invalid(f"unknown metric {metric[:50]!r}; supported: {', '.join(METRICS)}")
     if any(condition.operator not in _OPERATORS for condition in conditions):
         raise Invalid(f"a bound compares with one of {' '.join(_OPERATORS)}")
-    dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now())
+    check_parameters(body.parameters)
+    dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now(), model.organisation)
     if dataset.kind != Kind.DATASET:
         raise Invalid(f"{body.dataset} is a {dataset.kind.noun}, not a dataset")
     if dataset.state != State.REGISTERED or dataset.revoked or dataset.erased:
@@ -109,36 +111,57 @@ def restore(connection: sa.Connection, model: Asset, change: Mapping[str, Any]) 
 
 def check_requirements(connection: sa.Connection, caller: Caller, model: Asset, alias: str, now: float) -> None:
     """Raises Conflict unless the model can get the alias."""
-    guarded = [alias, alias.removeprefix(STAGE_PREFIX)]  # MLflow prefers stage.production to production
-    moves = sa.select(aliases.c.asset).where(aliases.c.organisation == model.organisation, aliases.c.name == model.name)
+    guarded = _guarded(alias)
     for requirement in requirements_of(connection, model):
         if requirement.alias not in guarded:
             continue
-        previous = connection.scalar(moves.where(aliases.c.alias.in_(guarded)).order_by(aliases.c.at.desc()).limit(1))
         try:
-            _check(connection, caller, requirement, model, previous, now)
+            _check(connection, caller, requirement, model, _last_holder(connection, model, guarded), now)
         except Conflict as error:
             name = f"{model.organisation}/{model.name}@{alias}"
             raise Conflict(f"{name} requires an evaluation on {requirement.dataset}: {error.message}") from error
 
 
+def check_new_translation(connection: sa.Connection, caller: Caller, model: Asset) -> None:
+    """Raises Forbidden if a publisher would replace the evaluated translation that a guarded alias serves."""
+    required = {requirement.alias for requirement in requirements_of(connection, model)}
+    if not required or caller.role(model.organisation) == Role.ADMIN:
+        return
+    for move in current_aliases(connection, [model.id]):
+        if required.intersection(_guarded(move.alias)):
+            raise Forbidden(
+                f"{model.reference} has the alias {move.alias}, which requires an evaluation: "
+                "only an admin can replace its translation"
+            )
+
+
+def _guarded(alias: str) -> list[str]:
+    """The aliases whose requirements apply to this one. MLflow prefers stage.production to production."""
+    return [alias, alias.removeprefix(STAGE_PREFIX)]
+
+
+def _last_holder(connection: sa.Connection, model: Asset, names: list[str]) -> Asset | None:
+    """The usable version that got one of these aliases last. Removing an alias or revoking a version resets nothing."""
+    move = aliases.c
+    held = sa.select(assets).join(aliases, move.asset == assets.c.id)
+    held = held.where(move.organisation == model.organisation, move.name == model.name, move.alias.in_(names))
+    usable = held.where(~move.removed, assets.c.revoked.is_(None), assets.c.erased.is_(None))
+    return find_asset(connection, usable.order_by(move.at.desc()).limit(1))
+
+
 def _check(
-    connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, previous: str | None, now: float
+    connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, rival: Asset | None, now: float
 ) -> None:
-    """`previous` is the version that had the alias last."""
     if not _is_usable(get_asset(connection, requirement.dataset_id)):
         raise Conflict("that dataset was revoked or erased, so an admin must change the requirement")
     candidate = _scored(connection, caller, requirement, model, now)
     for text in requirement.where:
         _check_bound(candidate, *read_conditions(text))
-    if not requirement.no_worse or previous in (None, model.id):
-        return
-    rival = find_asset(connection, sa.select(assets).where(assets.c.id == previous))
-    if rival is None or not _is_usable(rival):
+    if not requirement.no_worse or rival is None:
         return
     incumbent = _scored(connection, caller, requirement, rival, now)
-    if incumbent.target != candidate.target:
-        raise Conflict(f"{model.reference} and {rival.reference} were scored on different labels")
+    if incumbent.labels != candidate.labels:
+        raise Conflict(f"{model.reference} and {rival.reference} were scored on different labels or rows")
     for metric in requirement.no_worse:
         if merit(metric, candidate.scores[metric]) < merit(metric, incumbent.scores[metric]):
             raise Conflict(f"{candidate.show(metric)} is worse than {incumbent.show(metric)}")
@@ -164,7 +187,8 @@ def _scored(connection: sa.Connection, caller: Caller, requirement: Requirement,
         raise Conflict(f"{model.reference} has no {missing[0]}, only {', '.join(scores)}")
     is_read = connection.scalar(sa.select(assets.c.id).where(assets.c.id == found.id, reads_evaluation(caller, now)))
     is_shown = is_read is not None or requirement.rounded_for in caller.organisations
-    return _Scored(model, scores, result_of(found).get("target"), is_shown)
+    result = result_of(found)
+    return _Scored(model, scores, (result.get("target"), result.get("rows")), is_shown)
 
 
 def _evaluation(connection: sa.Connection, requirement: Requirement, model: Asset, now: float) -> Asset | None:

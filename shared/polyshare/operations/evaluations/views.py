@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.api import Evaluation, Evaluations, Score
+from polyshare.api import Evaluation, EvaluationPart, Evaluations, Score
 from polyshare.catalogue.assets import Asset, read_asset
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
@@ -62,7 +62,7 @@ def evaluations(ports: Ports, caller: Caller, reference: str) -> Evaluations:
         if asset.kind == Kind.EVALUATION:
             raise Invalid(f"{reference} is an evaluation: name a model or a dataset")
         inputs = [asset.id, *connection.scalars(sa.select(assets.c.id).where(translates([asset.id])))]
-        found = seen(connection, caller, [sa.or_(*map(has_input, inputs))], now, MOST_LISTED + 1)
+        found = seen(connection, caller, [has_input(*inputs)], now, MOST_LISTED + 1)
     return Evaluations(found[:MOST_LISTED], grant, truncated=len(found) > MOST_LISTED)
 
 
@@ -122,7 +122,7 @@ def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
 def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
     """The fields that don't depend on the dataset's content."""
     reads_translation = inputs.translation.id in inputs.readable
-    parts = {"evaluation": asset, "model": inputs.translation, "dataset": inputs.dataset}
+    parts: dict[EvaluationPart, Asset] = {"evaluation": asset, "model": inputs.translation, "dataset": inputs.dataset}
     return Evaluation(
         id=asset.id,
         state=asset.state,
@@ -134,7 +134,8 @@ def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
         translation=inputs.translation.id if reads_translation else None,
         reduced_to=inputs.translation.fields.get("reduced_to") if reads_translation else None,
         dataset=inputs.dataset.reference,
-        revoked=[name for name, part in parts.items() if part.revoked is not None],  # type: ignore[misc]
+        revoked=[name for name, part in parts.items() if part.revoked is not None],
+        erased=[name for name, part in parts.items() if part.erased is not None],
     )
 
 

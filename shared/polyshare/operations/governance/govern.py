@@ -19,6 +19,7 @@ from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
 from polyshare.operations.access import find_to_govern, note, organisation_of
 from polyshare.operations.evaluations.grants import GRANTED, grants_of
+from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.governance.following import pass_on, wider_translations
 from polyshare.operations.rule import models_of, standing
 
@@ -39,6 +40,7 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
         detail: dict[str, Any] = {"with": body.organisation, "expires": body.expires}
         if terms := body.evaluate_only:
             _check_hidden(asset, reference, body.organisation)
+            check_parameters(terms.parameters)
             change, values["terms"] = GRANTED, msgspec.to_builtins(terms)
             detail |= {"evaluations": terms.evaluations, "least_rows": terms.least_rows, "columns": len(terms.columns)}
         replace_grant(connection, asset.id, change, values)

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
-
 import sqlalchemy as sa
 
 from polyshare.api import Descendant, Governed
 from polyshare.catalogue.assets import read_asset
-from polyshare.catalogue.tables import aliases, assets, audit, parents
+from polyshare.catalogue.tables import assets, audit, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller
-from polyshare.operations.access import find_to_govern
-from polyshare.operations.evaluation_rule import reads_evaluation
-from polyshare.operations.rule import governable, readable, standing
+from polyshare.operations.access import current_aliases, find_to_govern
+from polyshare.operations.evaluation_rule import governs_with_evaluations, reads_evaluation
+from polyshare.operations.rule import readable, standing
 
 _MOST_LISTED = 1000
 
@@ -22,7 +19,7 @@ _MOST_LISTED = 1000
 def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
     """Changes nothing. Raises NotFound, and Forbidden unless the caller can govern the asset."""
     now = ports.clock.now()
-    governs = governable(caller, now)
+    governs = governs_with_evaluations(caller, now)
     known = governs | readable(caller, now) | reads_evaluation(caller, now)
     with ports.catalogue.reading() as connection:
         asset = find_to_govern(connection, caller, reference, now)
@@ -65,11 +62,3 @@ def family(asset: str) -> sa.ColumnElement[bool]:
     found = sa.select(assets.c.id).where(assets.c.id == asset).cte(recursive=True)
     found = found.union(sa.select(parents.c.asset).where(parents.c.parent == found.c.id))
     return assets.c.id.in_(sa.select(found.c.id)) & assets.c.state.not_in(UNACKNOWLEDGED) & assets.c.record.is_not(None)
-
-
-def current_aliases(connection: sa.Connection, ids: sa.Select[Any] | Sequence[str]) -> Sequence[sa.Row[Any]]:
-    """The rows of the aliases that point to these assets now."""
-    later = aliases.alias()
-    same = (later.c[name] == aliases.c[name] for name in ("organisation", "name", "alias"))
-    is_current = ~aliases.c.removed & ~sa.exists().where(*same, later.c.at > aliases.c.at)
-    return connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current)).all()

@@ -18,8 +18,8 @@ from polyshare.catalogue.tables import assets, evaluation_grants, files, grants,
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, State, Visibility
 from polyshare.errors import Forbidden, Invalid, NotFound
+from polyshare.operations.access import current_aliases
 from polyshare.operations.evaluations.requirements import HOLDS
-from polyshare.operations.governance.impact import current_aliases
 from polyshare.operations.governance.recall import begin_erasure, end_erasure
 from polyshare.operations.rule import governable, readable
 

@@ -19,13 +19,14 @@ from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
 from polyshare.operations.documents import erased_document
+from polyshare.operations.evaluation_rule import governs_with_evaluations
 from polyshare.operations.governance import attestations
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.following import follow, translations_of
 from polyshare.operations.governance.govern import locked
 from polyshare.operations.governance.impact import family, impact
 from polyshare.operations.jobs.results import fail
-from polyshare.operations.rule import governable, models, models_of, translates
+from polyshare.operations.rule import models, models_of, translates
 from polyshare.operations.webhooks.queue import announce
 
 REGISTRY = Caller("polyshare")
@@ -56,7 +57,9 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
         if asset.revocation_reason not in (None, body.reason) and not body.descendants and not with_model:
             raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
         _revoke(connection, ports, caller, asset, body.reason)
-        query = sa.select(assets.c.id).where(family(asset.id), governable(caller, now), assets.c.revoked.is_(None))
+        query = sa.select(assets.c.id).where(
+            family(asset.id), governs_with_evaluations(caller, now), assets.c.revoked.is_(None)
+        )
         if not body.descendants:  # verifiers of format 2 read only a translation's own contract
             query = query.where(translates([asset.id]))
         others = connection.scalars(query.order_by(assets.c.id)).all()

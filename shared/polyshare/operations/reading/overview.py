@@ -13,7 +13,7 @@ from polyshare.catalogue.tables import assets, field_values
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
 from polyshare.errors import Invalid
-from polyshare.operations.governance.impact import current_aliases
+from polyshare.operations.access import current_aliases
 from polyshare.operations.rule import NOT_ERASED, its_model, meets, models
 
 Condition = sa.ColumnElement[bool]

@@ -84,7 +84,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         erased=asset.erased is not None,
         erasure_complete=erasure_complete,
         sources_revoked=sources_revoked,
-        visibility=asset.visibility,
+        visibility=None if asset.kind == Kind.EVALUATION else asset.visibility,
         stages=[Stage(row.stage, row.at, row.detail) for row in rows],
         log_tail=log,
         metrics={name: value for name, value in newest.items() if math.isfinite(value)},

@@ -23,10 +23,11 @@ from polyshare.jobs.channels import TEST, TRANSLATION
 from polyshare.operations.access import chosen_translation, note, organisation_of
 from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
+from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
-from polyshare.operations.rule import PARTNER, models_of
+from polyshare.operations.rule import PARTNER, models_of, readable
 from polyshare.translation.translators import GATE
 
 _DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
@@ -37,6 +38,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
 
     Raises NotFound, Invalid, Conflict if the model has no finished translation, and Forbidden if a grant is used up.
     """
+    check_parameters(body.parameters)
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         translation = _translation(connection, caller, body, now)
@@ -47,7 +49,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
         is_shown = requested_by(grant.organisation) if grant else reads_evaluation(caller, now)
         shown = find_assets(connection, sa.select(assets).where(*pair, is_shown, assets.c.record.is_not(None)))
         earlier = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*pair)).scalar_one()
-        overlap = _overlap(connection, translation, dataset)
+        overlap = _overlap(connection, caller, translation, dataset, now)
     for other in shown:
         if _answers(other, request):
             return other.id, False
@@ -99,7 +101,7 @@ def _dataset(
     connection: sa.Connection, caller: Caller, body: Evaluate, now: float
 ) -> tuple[Asset, EvaluationGrant | None]:
     """The dataset, and the caller's grant to evaluate if they can't read it."""
-    dataset, grant = find_evaluable(connection, caller, body.dataset, now)
+    dataset, grant = find_evaluable(connection, caller, body.dataset, now, body.organisation)
     if grant is None:
         return usable_parent(connection, caller, body.dataset, Kind.DATASET, now, body.allow_revoked), None
     organisation_of(caller, grant.organisation, role=Role.PUBLISHER)
@@ -137,7 +139,7 @@ def _answers(earlier: Asset, request: Mapping[str, Any]) -> bool:
     return all((earlier.request or {}).get(name) == request[name] for name in _DECISIVE)
 
 
-def _overlap(connection: sa.Connection, translation: Asset, dataset: Asset) -> str:
+def _overlap(connection: sa.Connection, caller: Caller, translation: Asset, dataset: Asset, now: float) -> str:
     """How the dataset is related to those from which the model was made; empty if it isn't."""
     model = models_of(connection, [translation])[translation.id]
     above = sa.select(parents.c.parent).where(parents.c.asset == model.id).cte(recursive=True)
@@ -146,7 +148,8 @@ def _overlap(connection: sa.Connection, translation: Asset, dataset: Asset) -> s
     sources = find_assets(connection, query)
     if any(one.id == dataset.id for one in sources):
         return "this dataset"
-    if any(one.content_root == dataset.content_root for one in sources):
+    # Comparing a hidden source's content would confirm guesses about it.
+    if connection.execute(query.where(assets.c.content_root == dataset.content_root, readable(caller, now))).first():
         return "a copy of this dataset"
     if dataset.name and any((one.organisation, one.name) == (dataset.organisation, dataset.name) for one in sources):
         return "another version of this dataset"

@@ -25,6 +25,7 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.jobs.channels import PACKAGES
 from polyshare.operations.access import organisation_of, partner_of, requester
+from polyshare.operations.evaluations.requirements import check_new_translation
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
     Declaration,
@@ -80,6 +81,10 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             return progress(ports, other.id), False
     if partner is None:
         organisation_of(caller, model.organisation)
+        has_exact = any(_is_usable(other, caller) and "reduced_to" not in other.fields for other in earlier)
+        if body.dtype not in REDUCED or not has_exact:  # a reduced translation never replaces an exact one
+            with ports.catalogue.reading() as connection:
+                check_new_translation(connection, caller, model)
     check_published(ports.settings, request["environment"])
     check_published(ports.settings, request["gate"])
     return declare(ports, caller, _declaration(request, inputs, partner, len(earlier)), None), True

@@ -59,6 +59,21 @@ def test_it_warns_of_the_training_data_its_copies_and_its_versions(world):
     assert [len(one.warnings) for one in found] == [1, 1, 1, 0]
 
 
+def test_a_copy_does_not_confirm_a_guess_about_hidden_training_data(world):
+    model = add_model(world, CAROL, trained_on=[add_rows(world, CAROL).id], visibility="public")
+    assert evaluate(world, model, add_rows(world)).trained_on is None
+
+
+def test_a_datasets_owner_can_erase_its_evaluations_and_erased_models_leave_the_ranking(world):
+    dataset, model = add_rows(world, visibility="public"), add_model(world)
+    foreign, own = evaluate(world, add_model(world, CAROL), dataset, CAROL), evaluate(world, model, dataset)
+    for asset in (foreign, model):
+        world.govern("erase", asset.id, {"confirm": asset.id})
+    (listed,) = world.get("evaluate", f"/{dataset.id}/evaluations").evaluations
+    assert (listed.id, listed.erased) == (own.id, ["model"])
+    assert world.get("evaluate", f"/{dataset.id}/leaderboard").rankings == []
+
+
 def test_requests_for_other_things_are_refused(world):
     model, dataset = add_model(world), add_rows(world)
     evaluation, untranslated = evaluate(world, model, dataset), world.imported()
@@ -70,6 +85,8 @@ def test_requests_for_other_things_are_refused(world):
     ]:
         with pytest.raises((Invalid, Conflict), match=error):
             evaluate(world, first, second)
+    with pytest.raises(Invalid, match="no parameter 'traget'"):
+        evaluate(world, model, dataset, parameters={"traget": "late"})
     with pytest.raises(Invalid, match="is an evaluation"):
         world.post("register_model", "/", {"inputs": {"base": evaluation.id}, "image": IMAGE})
 

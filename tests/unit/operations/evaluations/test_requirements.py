@@ -5,8 +5,8 @@ import pytest
 from polyshare.client.profile import save_profile
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.parcels import HEADER, text
-from tests.support.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate
+from tests.support.parcels import HEADER, changed, text
+from tests.support.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate, translation
 from tests.support.vouched_registry import vouched_registry
 from tests.support.world import ADMIN, ALICE, CAROL
 
@@ -48,7 +48,21 @@ def test_no_worse_compares_with_the_last_holder_even_after_a_removal(world):
         promote(world, bad)
     promote(world, equal)
     world.govern("revoke", equal.id, {"reason": "backdoor"})
-    assert promote(world, bad).moves[0].version == 2  # a recall must not block the way back
+    with pytest.raises(Conflict, match="is worse than the accuracy of acme/late@1"):
+        promote(world, bad)
+    assert promote(world, good).moves[0].version == 1
+
+
+def test_a_model_chooses_neither_its_rows_nor_another_translation(world):
+    choosy = add_model(world, files=translation(reading={"parameters": {"missing": "lost"}}))
+    dataset = add_rows(world, rows=changed(ROWS, "late", "lost", range(40)))
+    assert evaluate(world, choosy, dataset).rows == len(ROWS)
+    require(world, dataset, where=["accuracy>0.5"])
+    promote(world, choosy)
+    other = {"model": choosy.id, "opset": 15}
+    with pytest.raises(Forbidden, match="only an admin"):
+        world.post("translate", "/", other)
+    world.post("translate", "/", other, ADMIN)
 
 
 def test_easier_labels_another_version_and_revoked_evaluations_do_not_count(world):

@@ -79,7 +79,7 @@ def test_attestation_needs_read_access_and_a_finished_job(world: World, model: s
             attest(world, model, caller)
     with pytest.raises(Forbidden):
         attest(world, model, organisation="other")
-    with pytest.raises(Invalid, match="only trained models and translations"):
+    with pytest.raises(Invalid, match="only the results of jobs"):
         attest(world, "acme%2Fdigits")
     waiting = world.model(world.dataset().id)
     with pytest.raises(Conflict, match="when it is finished"):

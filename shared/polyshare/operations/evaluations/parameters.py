@@ -1,0 +1,17 @@
+"""Checks how a request wants a dataset to be read, before a job has to."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from polyshare.errors import Invalid
+from polyshare.inference.evaluation import request
+from polyshare.inference.evaluation.failure import Failure
+
+
+def check_parameters(parameters: Mapping[str, str]) -> None:
+    """Raises Invalid for a parameter that the evaluator would refuse."""
+    try:
+        request.check_parameters(parameters)
+    except Failure as failure:
+        raise Invalid(str(failure)) from failure
