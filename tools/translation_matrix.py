@@ -1,4 +1,4 @@
-"""The matrix of docs/translation.md: the tests' measurements by format, and a summary of models on real data.
+"""The tables of docs/reference/translation-matrix.md: measurements by format, and a summary of models on real data.
 
 `update` merges the measurements in .make/translation into
 docs/translation-matrix.json and renders the table. Models without a new measurement keep their old one; models that are
@@ -15,7 +15,7 @@ from tests.support.translation import declared, pretrained
 
 KEPT = ROOT / ".make" / "translation"
 RESULTS = ROOT / "docs" / "translation-matrix.json"
-PAGE = ROOT / "docs" / "translation.md"
+PAGE = ROOT / "docs" / "reference" / "translation-matrix.md"
 BEGIN, END = "<!-- matrix: begin -->\n", "<!-- matrix: end -->\n"
 
 
@@ -52,7 +52,7 @@ def render() -> str:
             formats[model.format].append(model)
     lines = ["| format | kinds | models | largest difference | same bytes again |", "| --- " * 5 + "|"]
     lines += [f"| {format} | {_cells(models, found)} |" for format, models in formats.items() if models]
-    return "\n".join([*lines, "", *_real(found), "", *_pretrained(found)]) + "\n"
+    return "\n".join(["", *lines, "", *_real(found), "", *_pretrained(found), ""]) + "\n"
 
 
 def _cells(models: list[declared.Model], found: dict[str, Any]) -> str:
@@ -93,7 +93,7 @@ def _pretrained(found: dict[str, Any]) -> list[str]:
 
 
 def page() -> str:
-    """docs/translation.md with the current table."""
+    """The page with the current tables."""
     before, _, rest = PAGE.read_text().partition(BEGIN)
     return before + BEGIN + render() + END + rest.partition(END)[2]
 

@@ -1,4 +1,4 @@
-"""The matrix of docs/translation.md is complete and matches the measured results."""
+"""The matrix in docs/reference/translation-matrix.md is complete and matches the measured results."""
 
 from __future__ import annotations
 
