@@ -99,7 +99,7 @@ def test_a_partners_model_that_echoes_fails_or_stalls_reveals_no_marker(stack, t
     assert "failed: the model failed\n" in partner("evaluate", "partner/hostile", *hidden("fail", MARKER), expect=1)
     stalled = partner("evaluate", "partner/hostile", *hidden("stall", int(MARKER) + 10**6), "--time", "20s", expect=1)
     assert "exceeded the limit" in stalled
-    assert "all 1 evaluations" in partner("evaluate", "partner/hostile", "--dataset", "local/fail", expect=1)
+    assert "all of its evaluations" in partner("evaluate", "partner/hostile", "--dataset", "local/fail", expect=1)
     assert re.search(r"dose +number", partner("evaluations", "local/fail"))
 
     (failed,) = stack.json("evaluations", "local/fail")["evaluations"]

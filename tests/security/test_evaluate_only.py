@@ -20,7 +20,7 @@ from tests.support.world import ADMIN, ALICE, CAROL, DAVE, World
 MARKER = "zyxwell"
 PARTNERS_ADMIN = Caller("cora", {"other": Role.ADMIN})
 # All that a partner gets besides the fields that don't depend on the dataset.
-NOTHING = {"warnings": [], "trained_on": None, "target": None, "rows": None, "parameters": {}, "details": None}
+NOTHING = {"warnings": [], "parameters": {}} | dict.fromkeys(("trained_on", "target", "rows", "by", "details"))
 
 
 @pytest.fixture
@@ -116,7 +116,7 @@ def test_failed_evaluations_count_but_repeated_ones_do_not(world):
     assert grant(world, dataset, evaluations=3).evaluate_only[0].used == 3
     world.lose_database()
     rebuild(world.ports)
-    with pytest.raises(Forbidden, match="all 3 evaluations"):
+    with pytest.raises(Forbidden, match=r"all of its evaluations \(3\)"):
         evaluate(world, broken, dataset, CAROL)
     assert world.get("evaluate", "/acme%2Fmarch/evaluations", CAROL).grant.used == 3
 

@@ -97,6 +97,7 @@ class Evaluation(Shown, kw_only=True):
     target: str | None = None
     rows: Size | None = None
     parameters: dict[str, str] = {}
+    by: str | None = None
     details: Scoring | None = None
     """The confusion matrix or the residuals, and the groups. Lists don't contain them."""
 
@@ -141,6 +142,8 @@ class Leaderboard(Struct):
 
     dataset: str
     rankings: list[Ranking]
+    hidden: Size = 0
+    """The number of further evaluations that the caller sees, but whose models they can't read."""
     truncated: bool = False
     """Only the newest evaluations are ranked."""
 

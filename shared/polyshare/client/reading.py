@@ -57,6 +57,8 @@ def fetch_asset(
 def translation_of(connection: Connection, ref: str | api.AssetDocument) -> api.AssetDocument | None:
     """The newest translation of a model. Raises Mismatch if the registry names that of another model."""
     model = checked_document(connection, ref)
+    if model.kind == Kind.EVALUATION.label:
+        raise Invalid(f"{model.id} is an evaluation, not a model: polyshare evaluations {model.id} shows its model")
     newest = queries.status(connection, model.id).translation
     if newest is None:
         return None

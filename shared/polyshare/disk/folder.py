@@ -172,7 +172,7 @@ def split(sources: Sequence[Source], rule: str) -> list[Source]:
         raise Invalid(
             f"split {rule!r} of {len(sources)} file{'s' * (len(sources) != 1)} "
             f"leaves none for {'test' if not test else 'training'}:"
-            " it sorts whole files, not rows. Register a single table without --split: the built-in trainers then hold"
-            " out a tenth of its rows for validation. For a test score, put files in the folders train/ and test/"
+            " it sorts whole files, not rows. Register a single table without --split: the built-in trainers then"
+            " choose its validation rows themselves. For a test score, put files in the folders train/ and test/"
         )
     return [msgspec.structs.replace(s, path=("test/" if s.path in test else "train/") + s.path) for s in sources]

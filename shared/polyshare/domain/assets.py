@@ -44,6 +44,10 @@ class Kind(enum.IntEnum):
         """`dataset`, `model`, `translation` or `evaluation`. All versions of a name have the same noun."""
         return "model" if self is Kind.IMPORTED_MODEL else self.label
 
+    @property
+    def with_article(self) -> str:
+        return "an evaluation" if self is Kind.EVALUATION else f"a {self.noun}"
+
 
 class State(enum.StrEnum):
     """The state of an asset. Revoked, erased and anchored are separate flags."""

@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence
 from polyshare.domain.selection import few
 
 MAIN_METRICS = ("accuracy", "r2")
-_ERRORS = ("mae", "rmse")  # in the unit of the labels; lower is better
-METRICS = ("accuracy", "balanced_accuracy", "f1", "r2", *_ERRORS)
+ERRORS = ("mae", "rmse")  # in the unit of the labels; lower is better
+METRICS = ("accuracy", "balanced_accuracy", "f1", "r2", *ERRORS)
 FIELDS = {  # part of a score → its field in the metadata
     "value": "metric_{}",
     "baseline": "metric_{}_baseline",
@@ -22,12 +22,12 @@ _LOWEST_ROUNDED_R2 = -1.0
 
 def merit(metric: str, value: float) -> float:
     """A number that is larger for a better score."""
-    return -value if metric in _ERRORS else value
+    return -value if metric in ERRORS else value
 
 
 def rounded(metric: str, value: float) -> float:
     """A score for somebody who can't read the data: two decimals, or two significant digits of an error."""
-    if metric in _ERRORS:
+    if metric in ERRORS:
         return float(f"{value:.2g}")
     return round(max(value, _LOWEST_ROUNDED_R2), 2)
 

@@ -64,7 +64,7 @@ def reserve_model(ports: Ports, caller: Caller, body: mlaas.ReserveModel) -> mla
     with ports.catalogue.reading() as connection:
         found = find(connection, caller, dataset, ports.clock.now())
     if found.kind != Kind.DATASET:
-        raise Invalid(f"{dataset} is a {found.kind.noun}, not a dataset")
+        raise Invalid(f"{dataset} is {found.kind.with_article}, not a dataset")
     details = {"dataset": found.id, "image": _image(ports, parameters.train_image)}
     fields: dict[str, Any] = {"developer_id": parameters.developer_id}
     if parameters.res_hash is not None:
@@ -306,7 +306,7 @@ def _readable(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> Asset:
     with ports.catalogue.reading() as connection:
         row = find(connection, caller, asset, ports.clock.now())
     if row.kind not in kinds:
-        raise NotFound(f"{asset} is a {row.kind.noun}")
+        raise NotFound(f"{asset} is {row.kind.with_article}")
     return row
 
 
@@ -315,7 +315,7 @@ def own(ports: Ports, caller: Caller, model: str, kind: Kind) -> Asset:
     with ports.catalogue.reading() as connection:
         row = uploading(connection, caller, model)
     if row.kind != kind:
-        raise Invalid(f"{model} is a {row.kind.noun}, not a {kind.noun}")
+        raise Invalid(f"{model} is {row.kind.with_article}, not a {kind.noun}")
     if row.state == State.FAILED and row.record is None:
         raise Conflict(f"{model} failed ({row.reason}): reserve another id")
     return row

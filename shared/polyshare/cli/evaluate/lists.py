@@ -64,19 +64,19 @@ def _print_grant(grant: EvaluationGrant) -> None:
 
 
 def _outcome(found: Evaluation) -> str:
-    scores = ", ".join(f"{metric} {_value(found, metric)}" for metric in found.scores)
-    return "; ".join([scores or found.state, *_remarks(found)])
-
-
-def _value(found: Evaluation, metric: str) -> str:
-    value = found.scores[metric].value
-    return f"{value:g}" if found.rounded else show_score(value)
+    scores = ", ".join(f"{metric} {show_score(score.value)}" for metric, score in found.scores.items())
+    options = [f"{name}={value}" for name, value in found.parameters.items()]
+    if found.by:
+        options.append(f"by {found.by}")
+    return "; ".join([scores or found.state, *options, *_remarks(found)])
 
 
 def _remarks(found: Evaluation) -> list[str]:
     remarks = [f"{part} REVOKED" for part in found.revoked] + [f"{part} erased" for part in found.erased]
     if found.trained_on:
         remarks.append(f"trained on {found.trained_on}")
+    elif found.warnings:
+        remarks.append(f"WARNING: see polyshare evaluations {found.id}")
     return remarks
 
 
@@ -86,6 +86,8 @@ def _print_leaderboard(found: Leaderboard) -> None:
     if not found.rankings:
         echo(f"no model that you can read has scores on {found.dataset}")
         following(f"polyshare evaluate MODEL --dataset {found.dataset} --wait")
+    if found.hidden:
+        echo(f"Evaluations of models that you can't read ({found.hidden}): polyshare evaluations {found.dataset}")
     if found.truncated:
         cut("only the newest evaluations are ranked")
 
@@ -109,6 +111,6 @@ def _place(place: Ranked, metric: str, others: list[str]) -> list[object]:
     found, remarks = place.evaluation, _remarks(place.evaluation)
     if place.overlaps:
         remarks.append(f"within the interval of {show_ranks(place.overlaps)}")
-    more = [_value(found, other) for other in others]
-    scores = _value(found, metric), interval(found.scores[metric]), *more
+    more = [show_score(found.scores[other].value) for other in others]
+    scores = show_score(found.scores[metric].value), interval(found.scores[metric]), *more
     return [place.rank or "–", model_of(found), *scores, "; ".join(remarks)]

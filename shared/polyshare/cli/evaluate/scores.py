@@ -37,7 +37,10 @@ def print_evaluation(found: Evaluation) -> None:
         _print_details(found.details)
     for warning in found.warnings:
         echo(f"{style('warning', fg='yellow', bold=True)}: {warning}")
-    following(f"polyshare leaderboard {found.dataset}" if found.finished else f"polyshare evaluations {found.id}")
+    if not found.finished:
+        following(f"polyshare evaluations {found.id}")
+    elif found.scores:
+        following(f"polyshare leaderboard {found.dataset}")
 
 
 def model_of(found: Evaluation) -> str:
@@ -53,7 +56,7 @@ def interval(score: Score) -> str:
 
 def _print_scores(found: Evaluation) -> None:
     if found.rounded:
-        table(["METRIC", "SCORE"], [(metric, f"{score.value:g}") for metric, score in found.scores.items()])
+        table(["METRIC", "SCORE"], [(metric, show_score(score.value)) for metric, score in found.scores.items()])
         echo("The scores are rounded, because you can't read the dataset.")
         return
     rows = [
@@ -102,5 +105,6 @@ def _print_groups(details: Scoring) -> None:
     rows = []
     for group in details.groups:
         score, more = group.scores[main], [show_score(group.scores[metric].value) for metric in others]
-        rows.append((group.name or "(empty)", f"{group.rows:,}", show_score(score.value), interval(score), *more))
-    table(["GROUP", "ROWS", main, "95% INTERVAL", *others], rows)
+        scores = show_score(score.value), interval(score), show_score(score.baseline), *more
+        rows.append((group.name or "(empty)", f"{group.rows:,}", *scores))
+    table(["GROUP", "ROWS", main, "95% INTERVAL", "BASELINE", *others], rows)

@@ -168,7 +168,7 @@ def _component(relative: Relative, document: AssetDocument | None = None) -> dic
 def _croissant(client: Client, document: AssetDocument) -> Mapping[str, Any]:
     """Croissant metadata of a dataset, with URLs that any HTTP client can read if it is public."""
     if document.kind != "dataset":
-        raise Conflict(f"{document.id} is a {document.kind.replace('_', ' ')}: Croissant describes datasets")
+        raise Conflict(f"{document.id} is no dataset: Croissant describes only datasets")
     fields = {field_name(name): value for name, value in _fields(document).items()}
     listed = list(client.files(document))
     if card := next((file for file in listed if file.path in CARD_NAMES), None):  # older assets lack its fields

@@ -18,7 +18,7 @@ FOLDERS = "the list of folders"  # the origin of labels that have a conventional
 _NONE = -1  # the position of a label that matches no class
 _TRUTHS = {
     word: truth
-    for pair in (("0", "1"), ("false", "true"), ("no", "yes"), ("negative", "positive"), ("neg", "pos"))
+    for pair in (("0", "1"), ("false", "true"), ("no", "yes"), ("n", "y"), ("negative", "positive"), ("neg", "pos"))
     for truth, word in enumerate(pair)
 }
 

@@ -30,7 +30,7 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
     report = Totals()
     findings = Report()  # apart, so that many warnings about single rows can't crowd them out
     with reported_as("model"):
-        predictor = Predictor(model / "model.onnx", request.rules)
+        predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # as many as a job has cores
     output = Output.of(predictor, request.rules, model / "certificate.json")
     with reported_as("data"):
         rows = dataset.read(data, predictor, request, report)

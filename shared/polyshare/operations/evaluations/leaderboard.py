@@ -29,7 +29,11 @@ def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") 
     readable = [one for one in found[:MOST_LISTED] if one.translation is not None and "model" not in one.erased]
     rankings = [_ranking(comparable, metric) for comparable in _comparable(readable)]
     rankings.sort(key=lambda ranking: -len(ranking.places))
-    return Leaderboard(dataset.reference, rankings, truncated=len(found) > MOST_LISTED)
+    if metric and rankings and metric not in [ranking.metric for ranking in rankings]:
+        known = ", ".join(readable[0].scores)
+        raise Invalid(f"no model has the metric {metric} on {dataset.reference}: sort by one of {known}")
+    hidden = sum(one.translation is None for one in found)
+    return Leaderboard(dataset.reference, rankings, hidden, truncated=len(found) > MOST_LISTED)
 
 
 def _comparable(newest_first: Iterable[Evaluation]) -> list[list[Evaluation]]:

@@ -22,7 +22,7 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role, State
 from polyshare.domain.conditions import Condition, read_conditions
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
-from polyshare.domain.scores import METRICS, merit
+from polyshare.domain.scores import ERRORS, METRICS, merit
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations import journal
 from polyshare.operations.access import chosen_translation, current_aliases, note
@@ -63,10 +63,13 @@ def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asse
             raise Invalid(f"unknown metric {metric[:50]!r}; supported: {', '.join(METRICS)}")
     if any(condition.operator not in _OPERATORS for condition in conditions):
         raise Invalid(f"a bound compares with one of {' '.join(_OPERATORS)}")
+    for bound in conditions:
+        if bound.name not in ERRORS and float(bound.value) > 1:
+            raise Invalid(f"{bound.name} is at most 1: write 90% as 0.9")
     check_parameters(body.parameters)
     dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now(), model.organisation)
     if dataset.kind != Kind.DATASET:
-        raise Invalid(f"{body.dataset} is a {dataset.kind.noun}, not a dataset")
+        raise Invalid(f"{body.dataset} is {dataset.kind.with_article}, not a dataset")
     if dataset.state != State.REGISTERED or dataset.revoked or dataset.erased:
         raise Conflict(f"{body.dataset} is unfinished, revoked or erased: choose another version")
     if grant and body.parameters:
@@ -119,7 +122,7 @@ def check_requirements(connection: sa.Connection, caller: Caller, model: Asset, 
             _check(connection, caller, requirement, model, _last_holder(connection, model, guarded), now)
         except Conflict as error:
             name = f"{model.organisation}/{model.name}@{alias}"
-            raise Conflict(f"{name} requires an evaluation on {requirement.dataset}: {error.message}") from error
+            raise Conflict(f"{name} has a requirement on {requirement.dataset}: {error.message}") from error
 
 
 def check_new_translation(connection: sa.Connection, caller: Caller, model: Asset) -> None:
@@ -179,7 +182,7 @@ def _scored(connection: sa.Connection, caller: Caller, requirement: Requirement,
         command = ["polyshare", "evaluate", model.reference, "--dataset", requirement.dataset, "--wait"]
         for name, value in requirement.parameters.items():
             command += ["--param", f"{name}={value}"]
-        raise Conflict(f"{model.reference} has none. Run: {shlex.join(command)}")
+        raise Conflict(f"{model.reference} has no evaluation with the required options. Run: {shlex.join(command)}")
     are_rounded = requirement.rounded_for is not None  # exact ones could be found by trying bounds
     scores = {metric: score.value for metric, score in scores_of(found, are_rounded=are_rounded).items()}
     bounded = [read_conditions(text)[0].name for text in requirement.where]

@@ -34,7 +34,7 @@ from polyshare.operations.rule import models_of, readable, standing, translates
 MOST_LISTED = 1000
 PARTNER_ERRORS = {  # by the problem that the job reports
     "inputs": "the model's inputs don't fit the dataset",
-    "labels": "the model's answers don't fit the dataset's labels",
+    "labels": "the dataset's labels were not found, or don't fit the model's answers",
     "rows": "the dataset has fewer labelled rows than its owner requires",
     "data": "the dataset can't be read",
     "task": "the model neither classifies nor predicts one quantity",
@@ -103,7 +103,7 @@ def _for_partner(asset: Asset, inputs: _Inputs) -> Evaluation:
 
 
 def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
-    result = result_of(asset)
+    result, request = result_of(asset), asset.request or {}
     warnings = str(result.get("warnings", "")).splitlines()
     if overlap := asset.fields.get(OVERLAP):
         warnings.insert(0, f"the model was trained on {overlap}, so its scores can be too high")
@@ -115,7 +115,8 @@ def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
         trained_on=overlap,
         target=result.get("target"),
         rows=result.get("rows"),
-        parameters=(asset.request or {})["parameters"],
+        parameters=request["parameters"],
+        by=request["by"],
     )
 
 

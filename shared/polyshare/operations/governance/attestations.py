@@ -115,7 +115,7 @@ def forget(connection: sa.Connection, asset: str) -> None:
 
 def _check(asset: Asset, reference: str) -> None:
     if not asset.kind.is_made_by_job:
-        raise Invalid(f"{reference} is a {asset.kind.noun}: only the results of jobs have attestations")
+        raise Invalid(f"{reference} is {asset.kind.with_article}: only the results of jobs have attestations")
     if asset.erased is not None:
         raise Erased(f"{reference} was erased")
     if asset.state not in COMPLETE:

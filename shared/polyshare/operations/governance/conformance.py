@@ -81,7 +81,7 @@ def summary(made: Conformance) -> Attest:
 
 def _check(connection: sa.Connection, ports: Ports, asset: Asset, statement: Statement) -> None:
     if asset.kind != Kind.TRANSLATION:
-        raise Invalid(f"{asset.id} is a {asset.kind.noun}: only translations have conformance statements")
+        raise Invalid(f"{asset.id} is {asset.kind.with_article}: only translations have conformance statements")
     results = sa.select(files).where(files.c.asset == asset.id, files.c.part == "result")
     for path, stated in (("model.onnx", statement.onnx), ("certificate.json", statement.certificate)):
         row = connection.execute(results.where(files.c.path == path)).first()

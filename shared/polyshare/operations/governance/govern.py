@@ -147,7 +147,7 @@ def _with_own_readers(connection: sa.Connection, caller: Caller, reference: str,
 def _check_hidden(asset: Asset, reference: str, partner: str) -> None:
     """Raises Invalid unless a grant to evaluate would keep the asset from the partner."""
     if asset.kind != Kind.DATASET:
-        raise Invalid(f"{reference} is a {asset.kind.noun}: only datasets can be shared for evaluations")
+        raise Invalid(f"{reference} is {asset.kind.with_article}: only datasets can be shared for evaluations")
     is_member = partner == asset.organisation and asset.visibility == Visibility.ORGANISATION
     if is_member or asset.visibility == Visibility.PUBLIC:
         raise Invalid(f"{partner} can read {reference} by its visibility: narrow that first, with polyshare visibility")

@@ -35,7 +35,7 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
         mine = sa.select(files).where(files.c.asset == row.id, files.c.part.in_(PARTS["main"]))
         blobs = connection.execute(mine.order_by(files.c.position)).all()
     if row.kind not in kinds:
-        raise NotFound(f"{asset} is a {row.kind.noun}")
+        raise NotFound(f"{asset} is {row.kind.with_article}")
     if not blobs:
         raise Conflict(f"{asset} is {row.state}: it has no files" + (f" ({row.reason})" if row.reason else " yet"))
     if row.visibility != Visibility.PUBLIC:

@@ -234,7 +234,7 @@ def usable_parent(
     if parent.kind == Kind.EVALUATION:
         raise Invalid(f"{reference} is an evaluation, which can't be the source of another asset")
     if kind is not None and parent.kind != kind:
-        raise Invalid(f"{reference} is a {parent.kind.noun}, not a {kind.noun}")
+        raise Invalid(f"{reference} is {parent.kind.with_article}, not a {kind.noun}")
     check_content(parent, reference, allow_revoked=True)
     if parent.revoked is not None and not allow_revoked:
         raise Conflict(f"{reference} is revoked ({parent.revocation_reason}): use another, or set allow_revoked")

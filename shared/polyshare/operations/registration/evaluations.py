@@ -89,7 +89,7 @@ def _translation(connection: sa.Connection, caller: Caller, body: Evaluate, now:
             raise Conflict(f"{body.model} has no ONNX translation yet: translate it, or add --wait")
         found = usable_parent(connection, caller, chosen, None, now, body.allow_revoked, allow_failed=True)
     if found.kind != Kind.TRANSLATION:
-        raise Invalid(f"{body.model} is a {found.kind.noun}: only models and their translations are evaluated")
+        raise Invalid(f"{body.model} is {found.kind.with_article}: only models and their translations are evaluated")
     if found.state == State.FAILED:
         raise Conflict(f"the ONNX translation of {body.model} failed: see polyshare status {found.id}")
     if found.state != State.TRANSLATED:
@@ -161,5 +161,5 @@ def _use_grant(caller: Caller, dataset: Asset, grant: EvaluationGrant, now: floa
     lock(connection, f"evaluations {dataset.id} {grant.organisation}")
     allowed = grant.terms.evaluations
     if count_used(connection, dataset.id, grant.organisation) >= allowed:
-        raise Forbidden(f"{grant.organisation} has used all {allowed} evaluations: ask the dataset's owner for more")
+        raise Forbidden(f"{grant.organisation} has used all of its evaluations ({allowed}): ask the owner for more")
     note(connection, caller, "evaluate", dataset, now, detail={"organisation": grant.organisation})

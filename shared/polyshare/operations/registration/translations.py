@@ -127,7 +127,7 @@ def _model(connection: sa.Connection, caller: Caller, body: Translate, now: floa
     """The model to translate. Raises Invalid for another kind of asset, and Conflict if it is not trained."""
     model = usable_parent(connection, caller, body.model, None, now, body.allow_revoked)
     if model.kind not in (Kind.MODEL, Kind.IMPORTED_MODEL):
-        raise Invalid(f"{body.model} is a {model.kind.noun}: only models are translated")
+        raise Invalid(f"{body.model} is {model.kind.with_article}: only models are translated")
     if model.kind == Kind.MODEL and model.state != State.TRAINED:
         raise Conflict(f"{body.model} is {model.state}: it can be translated when it is trained")
     return model

@@ -138,6 +138,9 @@ def test_a_leaderboard_ranks_readable_models_and_shows_overlapping_intervals(wor
     (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard?sort=f1").rankings
     places = [(one.rank, one.evaluation.model, one.overlaps) for one in ranking.places]
     assert (ranking.metric, places) == ("f1", [(1, "acme/late@2", []), (1, "acme/late@3", []), (3, "acme/late@1", [])])
+    assert world.get("evaluate", f"/{dataset.id}/leaderboard").hidden == 1
+    with pytest.raises(Invalid, match="no model has the metric r2"):
+        world.get("evaluate", f"/{dataset.id}/leaderboard?sort=r2")
     newest = world.get("evaluate", f"/{dataset.id}/evaluations").evaluations[0]
     assert (newest.id, newest.model, newest.translation, newest.requested_by) == (hidden.id, None, None, "other")
 

@@ -28,7 +28,7 @@ def test_a_bound_needs_an_evaluation_that_meets_it(world):
         evaluate(world, model, dataset)
     with pytest.raises(Conflict, match=r"the f1 of acme/late@2 \(0\.\d+\) is not >= 0.9"):
         promote(world, bad)
-    with pytest.raises(Conflict, match="requires"):  # MLflow would serve it as the stage Production
+    with pytest.raises(Conflict, match="has a requirement"):  # MLflow would serve it as the stage Production
         world.govern("alias", bad.id, {"alias": "stage.production"})
     assert promote(world, good).moves[0].version == 1
     assert world.govern("alias", bad.id, {"alias": "staging"}).moves[0].version == 2
@@ -40,7 +40,7 @@ def test_no_worse_compares_with_the_last_holder_even_after_a_removal(world):
     require(world, dataset, no_worse=["accuracy"])
     for model in (bad, equal):
         evaluate(world, model, dataset)
-    with pytest.raises(Conflict, match="acme/late@1 has none"):
+    with pytest.raises(Conflict, match="acme/late@1 has no evaluation"):
         promote(world, equal)
     evaluate(world, good, dataset)
     world.govern("unalias", "acme%2Flate@production", {})
@@ -73,7 +73,7 @@ def test_easier_labels_another_version_and_revoked_evaluations_do_not_count(worl
     evaluate(world, model, dataset, parameters={"target": "heavy"})
     evaluate(world, model, add_rows(world, rows=ROWS[50:]))
     world.govern("revoke", evaluate(world, model, dataset).id, {"reason": "a mistake"})
-    with pytest.raises(Conflict, match="has none"):
+    with pytest.raises(Conflict, match="has no evaluation"):
         promote(world, model)
     evaluate(world, model, dataset)
     world.govern("revoke", dataset.id, {"reason": "wrong labels"})
@@ -85,7 +85,14 @@ def test_only_admins_change_requirements_and_the_audit_log_has_the_changes(world
     model, dataset = add_model(world, visibility="public"), add_rows(world)
     with pytest.raises(Forbidden):
         require(world, dataset, ALICE, where=["f1>0"])
-    for terms in ({}, {"where": ["auc>0.9"]}, {"where": ["f1=0.9"]}, {"where": ["f1>high"]}, {"no_worse": ["x"]}):
+    for terms in (
+        {},
+        {"where": ["auc>0.9"]},
+        {"where": ["f1=0.9"]},
+        {"where": ["f1>90"]},
+        {"where": ["f1>high"]},
+        {"no_worse": ["x"]},
+    ):
         with pytest.raises(Invalid):
             require(world, dataset, **terms)
     require(world, dataset, where=["f1>0.5"])
@@ -111,7 +118,7 @@ def test_a_requirement_outlasts_the_erasure_of_its_version_and_the_database(worl
     world.govern("erase", first.id, {"confirm": first.id})
     world.lose_database()
     rebuild(world.ports)
-    with pytest.raises(Conflict, match="requires an evaluation"):
+    with pytest.raises(Conflict, match="has a requirement"):
         promote(world, second)
 
 
@@ -120,7 +127,7 @@ def test_a_partners_requirement_compares_only_rounded_scores(world):
     world.govern("share", dataset.id, {"organisation": "acme", "evaluate_only": {"evaluations": 5}}, CAROL)
     exact = evaluate(world, model, dataset, CAROL).scores["f1"].value
     require(world, dataset, where=["f1>=0.92"])
-    with pytest.raises(Conflict, match="has none"):
+    with pytest.raises(Conflict, match="has no evaluation"):
         promote(world, model)
     assert exact < evaluate(world, model, dataset).scores["f1"].value == 0.92
     promote(world, model)
