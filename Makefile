@@ -59,10 +59,19 @@ lint: setup-dev  ## style, types, and the layers of imports
 	$(BIN)/lint-imports
 	$(BIN)/python -m tools.program_types
 
+# The manual links to these files, so the site contains them too.
+MANUAL := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs examples infra tests/support/skips.py tests/platform/conftest.py
+
+docs: .make/mkdocs  ## build the manual as a site with search in .make/site, and check its links
+	@rm -rf .make/manual && mkdir .make/manual
+	@git ls-files -z --cached --others --exclude-standard $(MANUAL) | xargs -0 cp --parents -t .make/manual
+	.make/mkdocs/bin/mkdocs build --strict
+	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory .make/site 8001"
+
 bench: .make/bench  ## the speed goals, as ratios against named peers in the same run
 	.venv-bench/bin/python -m tests.bench $(BENCH)
 
-test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/translation.md)
+test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
 	$(BIN)/pytest -m '' tests/translation
 
 test-terraform: .make/terraform/ready  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
@@ -132,6 +141,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) -c requirements/dev.txt --group programs -o requirements/programs.txt
 	$(LOCK) -c requirements/dev.txt pyproject.toml --extra embedded --extra predict -o requirements/embedded.txt
 	$(LOCK) pyproject.toml --all-extras --group bench -o requirements/bench.txt
+	$(LOCK) --group docs -o requirements/docs.txt
 	$(LOCK) --no-deps --group data -o requirements/data.txt
 	$(LOCK) --group original -o requirements/original.txt
 	$(LOCK) --only-binary :none: --group formats -o requirements/formats.txt
@@ -226,6 +236,12 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 	@echo "installing Azurite"
 	@$(NPM) install --prefix $@ --no-audit --no-fund --loglevel=error azurite@3.37.0
 
+.make/mkdocs: .make/uv requirements/docs.txt
+	@echo "installing MkDocs"
+	@$(BIN)/uv venv -q --allow-existing --python $(BIN)/python $@
+	@$(BIN)/uv pip sync -q --python $@/bin/python --require-hashes requirements/docs.txt
+	@touch $@
+
 .make/bench: .make/dev requirements/bench.txt
 	@test -x .venv-bench/bin/python || $(PYTHON) -m venv .venv-bench
 	@$(BIN)/uv pip sync --python .venv-bench/bin/python --require-hashes requirements/bench.txt
@@ -234,6 +250,6 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 	@touch $@
 
 -include contracts/contracts.mk
-.PHONY: help setup setup-dev demo demo-polyglot lint coverage bench generate onnxruntime images lock lock-environment test test-slow \
+.PHONY: help setup setup-dev demo demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
   compile-tests test-exhaustive test-translation test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
   test-inboxes test-arm64 test-cluster test-platform test-upgrade test-images

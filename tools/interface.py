@@ -26,7 +26,7 @@ PRINTED = {
 
 def interface(root, earlier=()):
     """Members by owner. Python's names and programs in `earlier` are looked up even if no document has them now."""
-    files = [*root.glob("*.md"), *root.glob("docs/*.md"), *root.glob("examples/**/*.py"), *root.glob("demo/**/*.py")]
+    files = [*root.glob("*.md"), *_written_pages(root), *root.glob("examples/**/*.py"), *root.glob("demo/**/*.py")]
     documents = "\n".join(path.read_text() for path in files if path.name != "CHANGELOG.md")
     found = defaultdict(set)
     for part in (_python(documents, dict(earlier)), _commands(), _routes(root), _platform(root), _terraform(root)):

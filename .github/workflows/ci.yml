@@ -17,7 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         make: # together, all that .ci/run runs without arguments
-          - lint test test-contracts-quick
+          - lint docs test test-contracts-quick
           - test-terraform
           - test-slow TESTS=tests/translation
           - test-slow TESTS=tests/releases

@@ -1,5 +1,6 @@
-"""The README's commands and all examples work as written, on one registry."""
+"""The README, the tutorials and all examples work as written, on one registry."""
 
+import json
 import re
 import shutil
 import subprocess
@@ -10,7 +11,8 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 
-from tests.support.machine import Machine
+from tests.support.machine import Machine, wait_until
+from tests.support.served_model import served
 
 ROOT = Path(__file__).parents[2]
 
@@ -40,16 +42,36 @@ def run(machine: Machine, *command: str, folder: str = ".") -> str:
     return done.stdout
 
 
-def test_readme_commands_work_in_order(machine: Machine) -> None:
-    """The fixture replaces the commands for installing, starting and stopping."""
-    blocks = re.findall(r"^```(sh|python)\n(.*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)
-    shell = [
-        text for language, text in blocks if language == "sh" and not re.match(r"make setup|polyshare (up|down)", text)
-    ]
-    assert "7 proven" in run(machine, "sh", "-euc", "".join(shell))
-    for language, text in blocks:
-        if language == "python":
-            run(machine, "python", "-c", text)
+def blocks(page: str) -> list[tuple[str, str]]:
+    """The blocks to run, with their languages. The fixture replaces those marked `shell`, which install and start."""
+    return re.findall(r"^```(sh|python)\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
+
+
+def run_block(machine: Machine, language: str, text: str) -> str:
+    return run(machine, *(("sh", "-euc") if language == "sh" else ("python", "-c")), text)
+
+
+def test_the_readme_ends_with_a_prediction(machine: Machine) -> None:
+    outputs = [run_block(machine, *block) for block in blocks("README.md")]
+    assert "7 proven" in "".join(outputs)
+    assert "'label': 2" in outputs[-1]
+
+
+def test_both_tutorials_work_in_order(machine: Machine) -> None:
+    *steps, (_, serve), (_, ask) = blocks("docs/tutorials/csv-to-server.md")
+    shown = "".join(run_block(machine, *step) for step in steps)
+    assert ("VERIFIED" in shown, "95% INTERVAL" in shown) == (True, True)
+    arguments = serve.replace("--port 8000", "").split()[2:]
+    with served(machine.environ, *arguments) as server:
+        wait_until(lambda: server.http.get("/v2/health/ready").is_success)
+        answer = run_block(machine, "sh", ask.replace("localhost:8000", f"--silent {server.url}"))
+    assert json.loads(answer)["predictions"][0]["label"] == "Gentoo"
+
+    invite, *steps = blocks("docs/tutorials/join-a-team.md")
+    alice = Machine(machine.home, machine.home / "none", POLYSHARE_CONFIG=str(machine.home / "alice.json"))
+    run_block(alice, "sh", run_block(machine, *invite))
+    *_, ranking = (run_block(alice, *step) for step in steps)
+    assert re.search(r"(?m)^[12] +local/species-forest@1", ranking)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Measurements of a run: as JSON in the file POLYSHARE_TEST_FIGURES, and as a table for docs/deploy.md."""
+"""Measurements of a run: as JSON in the file POLYSHARE_TEST_FIGURES, and as a table for docs/performance.md."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Models as their users make them, on real data. A certificate that says they agree must hold on fresh data.
 
 The gate sees neither these data nor the answers: the program that trains a model saves both (fresh.py), as its user
-would compute them. The results are saved in .make/translation, for docs/translation.md.
+would compute them. The results are saved in .make/translation, for docs/reference/translation-matrix.md.
 """
 
 from __future__ import annotations

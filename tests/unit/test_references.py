@@ -42,6 +42,6 @@ def test_every_setting_is_described() -> None:
 
 def test_every_variable_in_the_code_and_the_docs_is_listed() -> None:
     variable = re.compile(r"\bPOLYSHARE_\w*[A-Z]\b")
-    files = [*ROOT.glob("shared/polyshare/**/*.py"), *ROOT.glob("functions/**/*.py"), *ROOT.glob("docs/*.md")]
+    files = [*ROOT.glob("shared/polyshare/**/*.py"), *ROOT.glob("functions/**/*.py"), *ROOT.glob("docs/**/*.md")]
     used = {name for file in files for name in variable.findall(file.read_text("utf-8"))}
     assert not used - set(variable.findall((references.FOLDER / "settings.md").read_text("utf-8")))

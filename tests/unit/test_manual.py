@@ -1,0 +1,19 @@
+"""The index lists every page of the manual, and the troubleshooting page quotes real messages."""
+
+import re
+
+from tests.support.paths import ROOT
+
+DOCS = ROOT / "docs"
+
+
+def test_the_index_links_to_every_page():
+    linked = set(re.findall(r"\]\(([^)#]+)", (DOCS / "README.md").read_text("utf-8")))
+    assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md")} - linked == {"README.md"}
+
+
+def test_troubleshooting_quotes_messages_that_exist():
+    source = "".join(path.read_text("utf-8") for path in (ROOT / "shared").rglob("*.py"))
+    quotations = re.findall(r"^### (.*)", (DOCS / "troubleshooting.md").read_text("utf-8"), re.MULTILINE)
+    assert len(quotations) > 30
+    assert [one for one in quotations if one.strip("`") not in source] == []
