@@ -119,8 +119,11 @@ def test_the_embedded_extra_runs_a_registry(wheel: Path, tmp_path: Path) -> None
     try:
         assert "downloading anvil" in shown
         url = re.search(r"http://127\.0\.0\.1:\d+", shown)[0]
-        assert httpx.get(f"{url}/openapi.json", trust_env=False).json()["servers"] == [{"url": url}]
-        assert "Time limit of the training" in httpx.get(f"{url}/page/reference", trust_env=False).text
+        described = httpx.get(f"{url}/openapi.json", trust_env=False).json()
+        assert described["servers"] == [{"url": url}]
+        reference = httpx.get(f"{url}/page/reference", trust_env=False).text
+        assert "Time limit of the training" in reference
+        assert f"runs polyshare {described['info']['version']}." in reference
         user.polyshare("dataset", "add", "data", "--name", "rows")
         user.polyshare("fetch", "local/rows", "-o", "copy")
         assert "proven" in user.polyshare("verify", "copy")

@@ -204,7 +204,7 @@ def check_commands(registry: Embedded, before: Before) -> None:
         assert str(me.certificate(ids["translation"]).schema) == "polyshare/agreement/2"
     assert machine.json("reproduce", ids["model"])["found"]["outcome"] == "MATCH"
     elsewhere = {"POLYSHARE_ENVIRONMENTS": str(registry.home / "none")}
-    assert "298dfcf" in machine.polyshare("reproduce", ids["model"], expect=2, environ=elsewhere).stderr
+    assert "release 0.1.0" in machine.polyshare("reproduce", ids["model"], expect=2, environ=elsewhere).stderr
     assert "migrated" in machine.polyshare("verify", "fetched/model", environ={"POLYSHARE_CONFIG": "me.json"}).stdout
 
 

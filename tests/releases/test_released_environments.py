@@ -15,10 +15,10 @@ from tests.support import releases
 LIST = "from polyshare.sandbox.environment import *; print(*(resolve(f'uv:{name}') for name in names()))"
 
 
-@pytest.mark.parametrize("commit", [commit for number, commit in releases.RELEASES.items() if number > 1])
-def test_missing_environment_names_its_release(commit: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("version", "commit"), [("0.2.0", releases.RELEASES[2]), ("0.3.0", releases.RELEASES[3])])
+def test_missing_environment_names_its_release(version: str, commit: str, tmp_path: Path) -> None:
     released = subprocess.check_output([sys.executable, "-c", LIST], env=releases.environ(commit), text=True).split()
     assert released
     for reference in set(released) - {resolve(f"uv:{name}") for name in names()}:
-        with pytest.raises(Unavailable, match=commit[:7]):
+        with pytest.raises(Unavailable, match=f"release {version}"):
             prepare(reference, tmp_path)

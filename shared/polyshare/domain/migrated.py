@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from hashlib import sha256
 
-RELEASE = "298dfcf"  # the commit that released format 1
+RELEASE = "0.1.0"  # the release that stored format 1
 FORMER_ADDRESS = "polyshare_former_address"
 FORMER_TIME = "polyshare_former_time"  # of the registration, in RFC 3339
 FIELDS = (FORMER_ADDRESS, FORMER_TIME)

@@ -88,9 +88,9 @@ def digest_of(reference: str) -> bytes:
 
 
 def releases_with(reference: str) -> list[str]:
-    """The commits of the releases that have this pinned `uv:` environment."""
+    """The versions of the releases that have this pinned `uv:` environment."""
     released = json.loads(Path(__file__).with_name("released.json").read_bytes())
-    return [commit for commit, references in released.items() if reference in references]
+    return [version for version, references in released.items() if reference in references]
 
 
 def environment_folder(name: str) -> Path:
@@ -246,7 +246,8 @@ def _source(cache: Path, name: str, digest: str) -> Path:
         release = " or ".join(f"release {one}" for one in releases_with(reference)) or "that release"
         raise Unavailable(
             f"{reference} is of another release, and its files are not on this machine: run "
-            f"`polyshare env install {name}` of {release} here, or copy {folder} from a machine that has it"
+            f"`polyshare env install {name}` of {release} here, or copy {folder} from a machine that has it. "
+            "The table in docs/upgrade.md lists the commit of each release"
         )
     return folder
 

@@ -69,7 +69,7 @@ def _convert(former: Former, root: TrustRoot, ports: Ports, say: Say) -> None:
         except (Invalid, Mismatch, NotFound, TooLarge) as error:
             raise Mismatch(
                 f"{name} can't be converted: {error.message}. The old registry is unchanged: repair, rebuild or erase"
-                f" the asset with release {RELEASE}, then upgrade again"
+                f" the asset with release {RELEASE} (docs/upgrade.md lists its commit), then upgrade again"
             ) from error
     say("building the new catalogue")
     rebuild(ports)

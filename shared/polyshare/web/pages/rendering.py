@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import cache
+from importlib.metadata import version
 
 import msgspec
 from jinja2 import Environment, PackageLoader, StrictUndefined
@@ -102,4 +103,5 @@ def _templates() -> Environment:
     for name in ("size", "date", "headlines", "reference", "label"):
         found.filters[name] = getattr(formats, name)
     found.filters |= {"rounded": show_score, "ranks": show_ranks}
+    found.globals["polyshare_version"] = version("polyshare")
     return found

@@ -97,7 +97,7 @@ def test_environment_of_a_release_is_accepted_but_no_other_digest():
     """A released client names it when it signs a training."""
     world = World()
     dataset = world.dataset().id
-    released = json.loads((ROOT / "shared/polyshare/sandbox/released.json").read_bytes())["c5caf86"]
+    released = json.loads((ROOT / "shared/polyshare/sandbox/released.json").read_bytes())["0.3.0"]
     sklearn = next(one for one in released if one.startswith("uv:sklearn@"))
     model = world.model(dataset, image=sklearn)
     assert world.get("fetch_asset", f"/{model.id}").request.request["environment"] == sklearn
