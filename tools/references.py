@@ -14,6 +14,7 @@ import click
 import msgspec
 
 from polyshare import AsyncClient, Client, Model, cli, errors, verify
+from polyshare.cli.examples import examples_of
 from polyshare.client import Profile
 from polyshare.settings import Settings
 from polyshare.stack.embedded.parts import _CHOICES
@@ -192,6 +193,7 @@ def _subcommands(group: click.Group, path: tuple[str, ...]) -> Iterator[str]:
             continue
         yield f"`polyshare {title} {' '.join(command.collect_usage_pieces(context))}`"
         yield text
+        yield _code("\n".join(examples_of(title)))
         options = (one for one in command.params if isinstance(one, click.Option) and "--json" not in one.opts)
         records = filter(None, (one.get_help_record(context) for one in options))
         yield _table(("option", "meaning"), ((f"`{flags}`", _escape(meaning)) for flags, meaning in records))

@@ -17,6 +17,7 @@ from io import TextIOWrapper
 
 import click
 
+from polyshare.cli.examples import add_examples
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided
 
@@ -32,10 +33,10 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "web": ("cli.start.access:web", "open the registry's page in a browser"),
         "invite": ("cli.start.access:invite", "let somebody else use your registry"),
         "join": ("cli.start.access:join", "accept an invitation"),
-        "down": ("cli.start.stack:down", "stop it"),
-        "login": ("cli.start.access:login", "log in to a registry, here or elsewhere"),
+        "down": ("cli.start.stack:down", "stop the registry on this machine"),
+        "login": ("cli.start.access:login", "log in to a registry on this or another machine"),
         "token": ("cli.start.access:token", "print your token; create, list and revoke tokens for machines"),
-        "doctor": ("cli.start.doctor:doctor", "find problems of this machine and its registry"),
+        "doctor": ("cli.start.doctor:doctor", "diagnose this machine and its registry"),
     },
     "Register": {
         "dataset": ("cli.register.add:dataset", "register a dataset"),
@@ -47,12 +48,12 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     },
     "Find": {
         "list": ("cli.find.assets:list_", "list and search assets"),
-        "show": ("cli.find.assets:show", "show an asset and its contract on the ledger"),
+        "show": ("cli.find.assets:show", "show an asset: its state, scores, inputs and files"),
         "status": ("cli.find.follow:status", "show the progress of a registration, training or translation"),
         "logs": ("cli.find.trainings:logs", "print the log of a training or translation"),
         "compare": ("cli.find.trainings:compare", "show models side by side"),
-        "diff": ("cli.find.diff:diff", "list the files that differ between two assets, or from a folder"),
-        "lineage": ("cli.find.assets:lineage", "show the sources and derivatives of an asset"),
+        "diff": ("cli.find.diff:diff", "compare the files of an asset with another asset or a folder"),
+        "lineage": ("cli.find.assets:lineage", "show what an asset was made from, and what was made from it"),
         "webhook": ("cli.find.webhooks:webhook", "get an HTTP request when an asset changes"),
     },
     "Evaluate": {
@@ -62,49 +63,52 @@ _COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     },
     "Use": {
         "fetch": ("cli.use.fetch:fetch", "download and verify an asset"),
-        "verify": ("cli.use.verify:verify", "check what is claimed of files, without trusting whoever sent them"),
+        "verify": ("cli.use.verify:verify", "check files against the ledger, without trusting whoever sent them"),
         "prove": ("cli.use.verify:prove", "write a proof of an asset, to send along with its files"),
         "export": (
             "cli.use.export:export",
             "describe an asset for other tools: signatures, provenance, SBOM, Croissant",
         ),
-        "reproduce": ("cli.use.reproduce:reproduce", "repeat a training or an evaluation here, and compare"),
-        "disclose": ("cli.use.verify:disclose", "prove some metadata of an asset, and show nothing else"),
+        "reproduce": (
+            "cli.use.reproduce:reproduce",
+            "repeat a training or an evaluation here, and compare the results",
+        ),
+        "disclose": ("cli.use.verify:disclose", "prove chosen metadata fields without revealing the others"),
         "verifier": ("cli.use.verify:verifier", "write a web page that verifies files offline"),
         "audit-ledger": (
             "cli.use.audit_ledger:audit_ledger",
             "check that the registry hides no records, and invents none",
         ),
         "trust": ("cli.use.trust:trust", "choose the ledger and the keys that verify trusts"),
-        "run": ("cli.use.hardware:run", "run an ONNX model, and show which hardware ran each node"),
-        "serve": ("cli.use.serve:serve", "answer predictions over HTTP, following an alias"),
+        "run": ("cli.use.hardware:run", "predict with a model on this machine"),
+        "serve": ("cli.use.serve:serve", "serve a model's predictions over HTTP"),
         "conform": (
             "cli.use.hardware:conform",
-            "check that a translation gives its certified answers on this hardware",
+            "check that an ONNX translation gives the same outputs on this hardware",
         ),
     },
     "Share": {
         "visibility": ("cli.share.govern:visibility", "make an asset private, visible to its organisation, or public"),
         "share": ("cli.share.govern:share", "let another organisation read an asset, or evaluate on it"),
-        "unshare": ("cli.share.govern:unshare", "end that"),
+        "unshare": ("cli.share.govern:unshare", "end another organisation's access to an asset"),
         "grants": ("cli.share.govern:grants", "list the organisations that can read an asset"),
-        "alias": ("cli.share.aliases:alias", "name a version, such as production; aliases can be moved"),
+        "alias": ("cli.share.aliases:alias", "give a version a movable name, such as production"),
         "revoke": ("cli.share.recall:revoke", "warn everyone, permanently, not to use an asset"),
         "erase": ("cli.share.recall:erase", "delete the files of an asset permanently"),
         "prune": ("cli.share.prune:prune", "erase the old versions of a name"),
-        "audit": ("cli.share.govern:audit", "show the audit log"),
+        "audit": ("cli.share.govern:audit", "show who did what in an organisation"),
     },
     "Operate": {
-        "queue": ("cli.operate.queue:queue", "show the jobs that run and wait"),
+        "queue": ("cli.operate.queue:queue", "show the running and waiting jobs"),
         "usage": ("cli.operate.usage:usage", "show the stored bytes by organisation and name"),
         "env": ("cli.operate.environments:env", "list, install and remove the environments of jobs"),
         "service": ("cli.operate.service:service", "run a registry as a service of this machine"),
-        "backup": ("cli.operate.backup:backup", "copy a registry of this machine to a folder"),
-        "restore": ("cli.operate.backup:restore", "make a registry from a backup"),
+        "backup": ("cli.operate.backup:backup", "back up the registry on this machine to a folder"),
+        "restore": ("cli.operate.backup:restore", "restore a registry from a backup"),
         "check": ("cli.operate.check:check", "find damaged files and records in a registry or a backup"),
         "rebuild": ("cli.operate.rebuild:rebuild", "rebuild the database from the object store and the ledger"),
-        "upgrade": ("upgrade.command:upgrade", "convert a registry of format 1"),
-        "witness": ("cli.operate.witness:witness", "have others sign this registry's ledger, or sign theirs"),
+        "upgrade": ("upgrade.command:upgrade", "convert a registry of release 0.1.0"),
+        "witness": ("cli.operate.witness:witness", "let independent witnesses sign the ledger's history, or be one"),
         "ledger": ("cli.operate.ledger:ledger", "deploy the contracts; manage their writers and owner"),
     },
 }
@@ -121,6 +125,7 @@ class _Commands(click.Group):
             if cmd_name in section:
                 module, _, attribute = section[cmd_name][0].partition(":")
                 command: click.Command = getattr(import_module(f"polyshare.{module}"), attribute)
+                add_examples(command, cmd_name)
                 return command
         return None
 

@@ -40,7 +40,7 @@ class Attest:
 def with_attest(command: Callable[..., int | None]) -> Callable[..., int | None]:
     """Add the options of an attestation; the command gets them as `attest`."""
 
-    @click.option("--attest", "wanted", is_flag=True, help="Record the outcome on the ledger, for everyone to count.")
+    @click.option("--attest", "wanted", is_flag=True, help="Record the outcome on the ledger, where others can see it.")
     @click.option("--organisation", metavar="ORG", help="Organisation that attests it, if you belong to several.")
     @click.option(
         "--sign",

@@ -5,39 +5,62 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from polyshare.api import AssetDocument, Relative
-from polyshare.cli.output import echo, fields, heading, label, style
-from polyshare.domain.metadata import DATA_REPORT, Metadata
+from polyshare.cli.output import echo, fields, heading, label, style, when
+from polyshare.domain.assets import COMPLETE
+from polyshare.domain.inheritance import stated
+from polyshare.domain.metadata import Metadata, Scalar
 
 
-def print_document(document: AssetDocument, aliases: Sequence[str] = ()) -> None:
-    """Print an asset's contract, metadata and lineage."""
-    from polyshare.verify.document import data_report
-
+def print_summary(document: AssetDocument, more: Sequence[tuple[str, object]] = ()) -> None:
+    """Print an asset's name and state, the fields in `more`, and the metadata that its registrant set."""
+    name = label(document.organisation, document.name, document.version, document.id)
+    print_title(name, document.kind, document.state)
     if document.revoked is not None:
         echo(style(f"REVOKED: {document.revoked.reason}", fg="red", bold=True))
-    heading("contract")
+    if document.reason:
+        echo(f"{style('reason', fg='red', bold=True)}: {document.reason}")
+    own = _own_metadata(document)
     fields(
         [
-            ("asset", label(document.organisation, document.name, document.version, "") or None),
-            ("id", document.id),
-            ("aliases", ", ".join(aliases) or None),
-            ("kind", document.kind.replace("_", " ")),
-            ("address", document.address + ("" if document.anchored else "  (not on the ledger yet)")),
-            ("ledger", f"chain {document.chain.chain_id}, registry {document.chain.registry}"),
-            ("content root", document.content and document.content.root),
-            ("environment", document.request and document.request.request.get("environment")),
-            ("result root", document.result and document.result.content.root),
+            *more,
+            ("verdict", verdict(document)),
+            ("description", own.pop("description", None)),
+            ("registered", f"{when(document.created)} by {document.registrant}"),
+            ("id", document.id if document.name else None),
+            ("ledger", None if document.anchored else "not recorded yet"),
         ]
     )
-    for title, sealed in (("metadata", document.metadata), ("result", document.result and document.result.metadata)):
-        if sealed:
-            heading(title)
-            values = sorted(Metadata.from_json(sealed).values().items())
-            fields([(name, value) for name, value in values if (title, name) != ("result", DATA_REPORT)])
-    print_data_report(data_report(document))
-    if len(document.lineage) > 1:
-        heading("lineage")
-        print_lineage(document.lineage, document.address)
+    if own:
+        heading("metadata")
+        fields(sorted(own.items()))
+
+
+def print_title(name: str, kind: str, state: str) -> None:
+    colour = "green" if state in COMPLETE else "yellow"
+    shown = style(state, fg="red" if state == "failed" else colour, bold=True)
+    echo(f"{style(name, bold=True)}  {kind.replace('_', ' ')}  {shown}")
+
+
+def result_of(document: AssetDocument) -> dict[str, Scalar]:
+    """The fields of a job's result; none without a result."""
+    return dict(Metadata.from_json(document.result.metadata).values()) if document.result else {}
+
+
+def verdict(document: AssetDocument) -> str | None:
+    """Whether a translation gives the outputs of its model; None for other assets."""
+    result = result_of(document) if document.kind == "translation" else {}
+    return "; ".join(str(result[name]) for name in ("agreement", "reduction") if name in result) or None
+
+
+def _own_metadata(document: AssetDocument) -> dict[str, Scalar]:
+    """The metadata, except the fields that `show` prints among the scores, the inputs or the results."""
+    own = stated(Metadata.from_json(document.metadata).values())
+    if document.kind == "imported_model":
+        return {name: value for name, value in own.items() if not name.startswith(("metric_", "parameter_"))}
+    if document.request is None:
+        return own
+    of_request = ("environment", "format", "opset") if document.kind == "translation" else ("environment",)
+    return {name: value for name, value in own.items() if name not in of_request}
 
 
 def print_data_report(lines: Sequence[str]) -> None:

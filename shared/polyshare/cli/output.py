@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from polyshare.domain.scores import show_score
 from polyshare.errors import printable
 
 if TYPE_CHECKING:
@@ -187,6 +188,16 @@ def next_page(command: str, *arguments: str | None, **options: object) -> None:
 def cut(text: str) -> None:
     """Say that a list has more entries than were printed."""
     echo(style(f"not complete: {text}", fg="yellow"), err=True)
+
+
+def warn(text: str) -> None:
+    echo(f"{style('warning', fg='yellow', bold=True)}: {text}")
+
+
+def show_value(value: object) -> str:
+    """A field's value. A computed number is rounded; a number that somebody typed, with up to six digits, is not."""
+    is_computed = isinstance(value, float) and not value.is_integer() and float(f"{value:.6g}") != value
+    return show_score(value) if is_computed else str(value)
 
 
 def when(at: float) -> str:

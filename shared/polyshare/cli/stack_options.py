@@ -23,14 +23,24 @@ def served(command: Callable[..., None]) -> Callable[..., None]:
     @click.option(
         "--port", type=click.IntRange(1, 65535), help="The registry's port.  [default: 8080, or the next free one]"
     )
-    @click.option("--host", metavar="NAME", help="Serve other machines too, with HTTPS: the name of this one.")
-    @click.option("--https-port", type=click.IntRange(1, 65535), default=443, show_default=True, help="With --host.")
+    @click.option(
+        "--host",
+        metavar="NAME",
+        help="This machine's public name. The registry then serves other machines, with HTTPS.",
+    )
+    @click.option(
+        "--https-port",
+        type=click.IntRange(1, 65535),
+        default=443,
+        show_default=True,
+        help="With --host: the port for HTTPS.",
+    )
     @click.option(
         "--certificate",
         default="acme",
         show_default=True,
         metavar="acme|internal|CERT,KEY",
-        help="With --host: from a public authority, from an own one for a local network, or two files.",
+        help="With --host: from a public authority, from the registry's own one, or your two files.",
     )
     @wraps(command)
     def act(host: str | None, https_port: int, certificate: str, **others: Any) -> None:

@@ -25,7 +25,9 @@ from polyshare.stack.layout import Layout
 )
 @with_json
 def upgrade(out: Output, data: str | None, from_database: str | None, from_trust_root: Path | None) -> None:
-    """Convert a registry of format 1. Stop it first. The old data are kept; after an interruption, run this again.
+    """Convert a registry of release 0.1.0 (format 1). Stop the registry first.
+
+    The old data are kept. After an interruption, run the command again.
 
     On a cluster, the POLYSHARE_* settings describe the new registry: an empty database, an empty journal bucket, the
     same blobs bucket, and new contracts on the same chain. See docs/upgrade.md.

@@ -10,9 +10,11 @@ from polyshare.cli.output import Output, with_json
 from polyshare.cli.units import duration, size
 
 
-@click.command(epilog="Example: polyshare evaluate acme/late@4 --dataset acme/march --by site --wait")
+@click.command()
 @click.argument("model")
-@click.option("--dataset", required=True, metavar="REF", help="The labelled data; only its folder test, if it has one.")
+@click.option(
+    "--dataset", required=True, metavar="REF", help="The labelled data. If it has a folder test, only that is used."
+)
 @click.option("--by", metavar="COLUMN", help="Also score the rows of each value of this column.")
 @reading_parameters
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")

@@ -14,7 +14,7 @@ from polyshare.domain.scores import METRICS, show_ranks, show_score
 from polyshare.errors import Invalid, NotFound
 
 
-@click.command(epilog="Example: polyshare evaluations acme/late@4")
+@click.command()
 @click.argument("ref")
 @with_json
 def evaluations(out: Output, ref: str) -> None:
@@ -29,7 +29,7 @@ def evaluations(out: Output, ref: str) -> None:
     out.answer(found, lambda: _print_list(found))
 
 
-@click.command(epilog="Example: polyshare leaderboard acme/march --sort f1")
+@click.command()
 @click.argument("dataset")
 @click.option("--sort", type=click.Choice(METRICS), help="The metric to rank by.  [default: accuracy, or r2]")
 @with_json
@@ -44,7 +44,7 @@ def _print_list(found: Evaluations) -> None:
     if found.grant:
         _print_grant(found.grant)
     rows = [
-        (model_of(one), one.dataset, _outcome(one), one.requested_by, when(one.created), one.id)
+        (model_of(one), one.dataset, outcome(one), one.requested_by, when(one.created), one.id)
         for one in found.evaluations
     ]
     if rows:
@@ -63,7 +63,7 @@ def _print_grant(grant: EvaluationGrant) -> None:
     echo()
 
 
-def _outcome(found: Evaluation) -> str:
+def outcome(found: Evaluation) -> str:
     scores = ", ".join(f"{metric} {show_score(score.value)}" for metric, score in found.scores.items())
     options = [f"{name}={value}" for name, value in found.parameters.items()]
     if found.by:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from polyshare.api import Evaluation, Score, Scoring
-from polyshare.cli.output import echo, fields, following, heading, style, table
+from polyshare.cli.output import echo, fields, following, heading, style, table, warn
 from polyshare.domain.scores import show_score
 
 HIDDEN_MODEL = "(a model that you can't read)"
@@ -36,7 +36,7 @@ def print_evaluation(found: Evaluation) -> None:
     if found.details:
         _print_details(found.details)
     for warning in found.warnings:
-        echo(f"{style('warning', fg='yellow', bold=True)}: {warning}")
+        warn(warning)
     if not found.finished:
         following(f"polyshare evaluations {found.id}")
     elif found.scores:

@@ -8,28 +8,26 @@ from contextlib import suppress
 from typing import Any
 
 import click
+import msgspec
 
 from polyshare.api import Listed
-from polyshare.cli.attestations import print_attestations
-from polyshare.cli.document import describe, print_document, print_lineage
+from polyshare.cli.document import describe, print_lineage
+from polyshare.cli.find.overview import print_overview
 from polyshare.cli.output import (
     Output,
     cut,
     echo,
-    fields,
-    following,
     heading,
     label,
     next_page,
+    show_value,
     style,
     table,
     when,
     with_json,
 )
 from polyshare.cli.share.aliases import current_aliases
-from polyshare.domain.manifest import LIST
 from polyshare.errors import NotFound, printable
-from polyshare.verify.document import files_of
 
 
 @click.command("list")
@@ -44,9 +42,9 @@ from polyshare.verify.document import files_of
 )
 @click.option("--sort", metavar="NAME[:asc]", help="Sort by a number, the largest first.")
 @click.option("--show", multiple=True, metavar="NAME", help="Show this field too; repeatable.")
-@click.option("--sha256", metavar="HEX", help="Assets with this file: the value that sha256sum prints.")
+@click.option("--sha256", metavar="HEX", help="Only assets that contain a file with this SHA-256.")
 @click.option("--limit", type=click.IntRange(1, 100), default=50, show_default=True, help="Assets per page.")
-@click.option("--cursor", help="Continue a list: the last page ends with its cursor.")
+@click.option("--cursor", help="Show the next page: the cursor printed after the previous one.")
 @with_json
 def list_(
     out: Output,
@@ -69,7 +67,7 @@ def list_(
 
     def print_text() -> None:
         if not found.assets:
-            echo("none")
+            echo("no assets found")
             return
         columns = list(dict.fromkeys(field for a in found.assets for field in a.fields))
         rows = [_row(asset, columns) for asset in found.assets]
@@ -86,7 +84,7 @@ def list_(
 
 def _row(asset: Listed, columns: Sequence[str]) -> list[str]:
     """An asset's line in the list. `columns` are the fields of metadata that the search named."""
-    unnamed = f"of {asset.translation_of}" if asset.translation_of else "(unnamed)"
+    unnamed = f"ONNX of {asset.translation_of}" if asset.translation_of else "(unnamed)"
     name = label(asset.organisation, asset.name, asset.version, unnamed)
     if asset.revoked:
         state = "revoked"
@@ -94,17 +92,22 @@ def _row(asset: Listed, columns: Sequence[str]) -> list[str]:
         state = "erased"
     else:
         state = asset.state
-    values = [asset.labelled_fields().get(field, "–") for field in columns]
+    rounded = msgspec.structs.replace(asset, fields={field: show_value(one) for field, one in asset.fields.items()})
+    values = [rounded.labelled_fields().get(field, "–") for field in columns]
     return [name, asset.kind.replace("_", " "), state, asset.visibility, when(asset.created), asset.id, *values]
 
 
 @click.command()
 @click.argument("ref")
+@click.option("--hashes", is_flag=True, help="Also show the digests of the files, and the contract on the ledger.")
 @click.option("--files", is_flag=True, help="Only list all files, in the form of sha256sum.")
 @click.option("--kserve", is_flag=True, help="Only print a manifest for KServe, which serves the ONNX translation.")
 @with_json
-def show(out: Output, ref: str, files: bool, kserve: bool) -> None:
-    """Show an asset, the state of its contract on the ledger, and who repeated its training."""
+def show(out: Output, ref: str, hashes: bool, files: bool, kserve: bool) -> None:
+    """Show an asset: its state, scores, inputs, ONNX translation and files.
+
+    REF is org/name for the newest version, org/name@3, org/name@alias, or a UUID.
+    """
     if files:
         _list_files(out, ref)
         return
@@ -114,43 +117,16 @@ def show(out: Output, ref: str, files: bool, kserve: bool) -> None:
 
     with out.client() as client:
         document = client.document(ref)
-        contract = client.contract(document.id)
         moves = client.aliases(document.id).moves if document.name else []
+        aliases = current_aliases(moves, document.id)
+        if not out.as_json:
+            print_overview(client, document, aliases, hashes=hashes)
+            return
+        contract = client.contract(document.id)
         conformance = None
-        with suppress(NotFound):  # a registry of 2ee372d lacks the route
-            conformance = client.conformance(document.id) if out.as_json else None
-    aliases = current_aliases(moves, document.id)
-
-    def print_text() -> None:
-        print_document(document, aliases)
-        heading("on the ledger")
-        fields(
-            [
-                ("anchored", f"yes, at block {contract.block}" if contract.anchored else "not yet"),
-                ("commitment", contract.commitment),
-                ("metadata root", contract.metadata_root),
-                ("parents", ", ".join(contract.parents) or None),
-                ("supersedes", contract.supersedes),
-                ("environment", contract.environment),
-                ("opset", contract.opset),
-                ("result", contract.result),
-                ("revocation", contract.revocation),
-            ]
-        )
-        listed = files_of(document)
-        if listed:
-            heading("files")
-            shown = [] if any(file.path == LIST for file in listed) else listed[:50]
-            if shown:
-                table(["SIZE", "DIGEST", "PATH"], [(f.size, f.digest[:23] + "…", f.path) for f in shown])
-            if len(shown) < len(listed):
-                echo(f"polyshare show {document.id} --files lists all")
-        if document.attestations:
-            print_attestations(document)
-        if document.state != "failed" and listed:
-            following(f"polyshare fetch {document.id}")
-
-    out.answer({"asset": document, "contract": contract, "aliases": aliases, "conformance": conformance}, print_text)
+        with suppress(NotFound):  # a registry of release 0.2.0 lacks the route
+            conformance = client.conformance(document.id)
+    out.answer({"asset": document, "contract": contract, "aliases": aliases, "conformance": conformance}, lambda: None)
 
 
 def _list_files(out: Output, ref: str) -> None:

@@ -16,7 +16,7 @@ from polyshare.cli.output import Output, echo, style, with_json
 def diff(out: Output, old: str, new: str) -> None:
     """List the files that were added, removed or changed from an asset to another one, or to a folder.
 
-    A folder's files are those that registering it would take. No file of an asset is downloaded.
+    Hidden files in a folder are skipped, as in a registration. No file of an asset is downloaded.
     """
     with out.client() as client:
         changes = client.diff(old, Path(new) if Path(new).exists() else new, progress=out.progress)

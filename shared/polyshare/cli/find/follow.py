@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Protocol
 
 import click
 
-from polyshare.api import Status
+from polyshare.api import AssetDocument, Status
 from polyshare.cli import INTERRUPTED
-from polyshare.cli.document import print_data_report
-from polyshare.cli.output import Output, echo, fields, following, label, style, when, with_json
+from polyshare.cli.document import print_data_report, print_title, verdict
+from polyshare.cli.find.stages import describe_stage
+from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
 from polyshare.domain.assets import COMPLETE
-from polyshare.domain.metadata import Metadata
 from polyshare.errors import printable
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ _LOG_LINES = 20
 @click.option("--follow", is_flag=True, help="Print changes until the asset is finished.")
 @with_json
 def status(out: Output, ref: str, follow: bool) -> int:
-    """Show the progress of an asset: a UUID, org/name or org/name@3. Exit code 1: its job failed."""
+    """Show the progress of an asset: a UUID, org/name or org/name@3. The exit code is 1 if its job failed."""
     with out.client() as client:
         if follow:
             return follow_asset(out, client, ref)
@@ -38,28 +38,33 @@ def status(out: Output, ref: str, follow: bool) -> int:
     return _code(found)
 
 
-def follow_asset(out: Output, client: Client, ref: str) -> int:
-    """Print each stage and then the outcome. Returns exit code 1 if the job failed."""
+def follow_asset(out: Output, client: Client, ref: str, *, is_announced: bool = False) -> int:
+    """Print each stage and then the outcome. Returns exit code 1 if the job failed.
+
+    With `is_announced`, the caller has already printed the asset's id and contract.
+    """
     try:
         last = _follow(out, client, ref)
     except KeyboardInterrupt:
-        echo(f"it continues without you: polyshare status {ref} --follow", err=True)
+        echo(f"the job continues; to follow it again, run polyshare status {ref} --follow", err=True)
         return INTERRUPTED
-    if last.state == "trained" and not last.erased and not out.as_json:
-        from polyshare.verify.document import data_report, facts
-
-        document = client.document(last.id)
-        if warning := facts(document).get("warnings"):
-            echo(f"{style('warning', fg='yellow', bold=True)}: {warning}")
-        if report := data_report(document):
-            print_data_report(report)
-            echo()
-    if last.state == "translated" and not last.erased and not out.as_json:
-        result = client.document(last.id).result
-        found = Metadata.from_json(result.metadata).values() if result else {}
-        echo("verdict: " + "; ".join(str(found[name]) for name in ("agreement", "reduction") if name in found))
-    out.answer(last, lambda: _print_outcome(last))
+    if last.state in ("trained", "translated") and not last.erased and not out.as_json:
+        _print_result(client.document(last.id))
+    out.answer(last, lambda: _print_outcome(last, is_announced=is_announced))
     return _code(last)
+
+
+def _print_result(document: AssetDocument) -> None:
+    from polyshare.verify.document import data_report, facts
+
+    if document.kind == "translation":
+        echo(f"verdict: {verdict(document)}")
+        return
+    if warning := facts(document).get("warnings"):
+        warn(warning)
+    if report := data_report(document):
+        print_data_report(report)
+        echo()
 
 
 def _follow(out: Output, client: Client, ref: str) -> Status:
@@ -69,8 +74,8 @@ def _follow(out: Output, client: Client, ref: str) -> Status:
         for found in client.follow(ref):
             if not out.as_json:
                 for stage in found.stages[shown:]:
-                    detail = f"  {stage.detail}" if stage.detail else ""
-                    echo(f"{style(when(stage.at)[11:], dim=True)}  {stage.stage}{detail}")
+                    if text := describe_stage(stage, found):
+                        echo(f"{style(when(stage.at)[11:], dim=True)}  {text}")
             shown = max(shown, len(found.stages))
             spinner.update(_now(found))
     assert found is not None
@@ -112,30 +117,24 @@ def _metrics(found: Status) -> str:
 
 
 def _print(found: Status) -> None:
-    name = label(found.organisation, found.name, found.version, found.id)
-    echo(f"{name}  {found.kind.replace('_', ' ')}  {style(found.state, fg=_colour(found), bold=True)}")
+    print_title(label(found.organisation, found.name, found.version, found.id), found.kind, found.state)
     started = found.stages[0].at if found.stages else time.time()
     for stage in found.stages:
-        detail = f"  {stage.detail}" if stage.detail else ""
-        echo(f"  {when(stage.at)}  {f'+{stage.at - started:.1f} s':>10}  {stage.stage}{detail}")
+        if text := describe_stage(stage, found):
+            echo(f"  {when(stage.at)}  {f'+{stage.at - started:.1f} s':>10}  {text}")
     if found.position:
         echo(f"  place {found.position} in the queue")
     _print_outcome(found)
 
 
-def _colour(found: Status) -> str:
-    if found.state == "failed":
-        return "red"
-    return "green" if found.finished else "yellow"
-
-
-def _print_outcome(found: Status) -> None:
+def _print_outcome(found: Status, *, is_announced: bool = False) -> None:
     _print_withdrawal(found)
     _print_job(found)
     contract = found.address
     if contract and not found.anchored:
         contract += "  (not on the ledger yet)"
-    fields([("id", found.id), ("contract", contract), ("translation", found.translation)])
+    identity = [] if is_announced else [("id", found.id), ("contract", contract)]
+    fields([*identity, ("translation", found.translation)])
     _suggest_next_command(found)
 
 
@@ -168,7 +167,8 @@ def _suggest_next_command(found: Status) -> None:
     elif found.report and found.state == "failed":
         following(f"polyshare fetch {found.id} --part report")
     elif found.state in COMPLETE and not found.erased:
-        following(f"polyshare fetch {label(found.organisation, found.name, found.version, found.id)}")
+        command = "show" if found.state in ("trained", "evaluated") else "fetch"
+        following(f"polyshare {command} {label(found.organisation, found.name, found.version, found.id)}")
 
 
 def _code(found: Status) -> int:

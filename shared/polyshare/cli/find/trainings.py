@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.cli.output import Output, cut, echo, label, table, with_json
+from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
 from polyshare.domain.log_tail import Follower
 from polyshare.verify.document import facts, side_by_side
 
@@ -25,7 +25,7 @@ _LONG_TAIL = 8 * 1024  # bytes; a tail is cut to 16 KiB, and then to whole lines
 @click.option("--metrics", is_flag=True, help="Print the metrics in the log as a table, step by step.")
 @with_json
 def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
-    """Print the log of a training or translation. While it runs, the log begins with its newest 16 KiB."""
+    """Print the log of a training or translation. While the job runs, only the last 16 KiB are available."""
     with out.client() as client:
         status = client.status(ref)
         is_whole = status.finished and status.report
@@ -58,14 +58,14 @@ def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
 @click.argument("refs", nargs=-1, required=True, metavar="REF...")
 @with_json
 def compare(out: Output, refs: tuple[str, ...]) -> None:
-    """Show models side by side: parameters, metrics, inputs and sizes. Equal values are left out."""
+    """Show the parameters, scores, inputs and sizes in which models differ."""
     with out.client() as client:
         documents = [client.document(ref) for ref in refs]
     columns = [facts(document) for document in documents]
     names = [label(one.organisation, one.name, one.version, one.id) for one in documents]
 
     def print_text() -> None:
-        table(["", *names], [[fact, *values] for fact, values in side_by_side(columns)])
+        table(["", *names], [[fact, *map(show_value, values)] for fact, values in side_by_side(columns)])
 
     out.answer(dict(zip(names, columns, strict=True)), print_text)
 

@@ -17,7 +17,7 @@ def webhook() -> None:
 @click.argument("url")
 @click.option("--on", multiple=True, metavar="EVENT,…", help=f"Some of {', '.join(WEBHOOK_EVENTS)}.  [default: all]")
 @click.option("--only", metavar="ORG[/NAME]", help="Only these assets and their translations.")
-@click.option("--organisation", metavar="ORG", help="Read as a member of this one, if you are in several.")
+@click.option("--organisation", metavar="ORG", help="Organisation, if you belong to several.")
 @with_json
 def add(out: Output, url: str, on: tuple[str, ...], only: str | None, organisation: str | None) -> None:
     """Send events to URL, and print the secret of their signatures. Repeat it to enable or renew a webhook."""
@@ -30,7 +30,7 @@ def add(out: Output, url: str, on: tuple[str, ...], only: str | None, organisati
 @webhook.command("list")
 @with_json
 def list_(out: Output) -> None:
-    """Show your webhooks, their failures and when they end. Admins see all of their organisations."""
+    """List your webhooks, their failures and expiry dates. Admins see all webhooks of their organisations."""
     with out.client() as client:
         found = client.webhooks()
     out.answer(found, lambda: _print(found.webhooks))

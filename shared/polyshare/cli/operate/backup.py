@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 @click.option("--allow-damaged", is_flag=True, help="Back up a damaged registry, without the files that it lacks.")
 @with_json
 def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damaged: bool) -> None:
-    """Copy a registry of this machine to FOLDER. It can run meanwhile. The next backup copies only what is new.
+    """Back up the registry on this machine to FOLDER, even while it runs. Later backups copy only the changes.
 
     The previous backup stays until the new one is complete. The copy contains all keys of the registry: keep it as
     safe as the registry.

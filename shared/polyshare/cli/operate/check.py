@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 @data_option
 @click.option("--cluster", is_flag=True, help="Check the registry on the cluster of KUBECONFIG.")
 @click.option("--namespace", metavar="NAME", help="Its namespace.  [default: polyshare]")
-@click.option("--restart", is_flag=True, help="Begin anew, instead of continuing an interrupted check.")
+@click.option("--restart", is_flag=True, help="Start over, instead of continuing an interrupted check.")
 @with_json
 def check(
     out: Output, backup: Path | None, data: str | None, cluster: bool, namespace: str | None, restart: bool

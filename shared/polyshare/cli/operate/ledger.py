@@ -184,8 +184,8 @@ def _allowing(name: str, allowed: bool, text: str) -> None:
         _change(out, lambda node, registry, by: allowing(node, registry, by, writers, allowed), **chosen)
 
 
-_allowing("allow", True, "Let accounts write. Only the owner can do this.")
-_allowing("forbid", False, "Stop accounts from writing. Only the owner can do this.")
+_allowing("allow", True, "Let accounts write to the ledger. Only the owner can do this.")
+_allowing("forbid", False, "Stop accounts from writing to the ledger. Only the owner can do this.")
 
 
 @ledger.command()

@@ -10,7 +10,7 @@ from polyshare.cli.output import Output, cut, table, when, with_json
 @click.command()
 @with_json
 def queue(out: Output) -> None:
-    """Show the jobs that run and wait, of all organisations. For admins."""
+    """Show the running and waiting jobs of all organisations. Only for admins."""
     with out.client() as client:
         found = client.queue()
 

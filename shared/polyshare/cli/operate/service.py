@@ -24,7 +24,7 @@ def service() -> None:
 @click.option("--print", "only_print", is_flag=True, help="Print the unit file, and install nothing.")
 @json_option
 def install(data: str | None, port: int | None, address: Address | None, only_print: bool, as_json: bool) -> None:
-    """Start the registry now and with the machine. As root, it gets a user and /var/lib/polyshare of its own."""
+    """Start the registry now and at every boot. Installed by root, it gets its own user and /var/lib/polyshare."""
     from polyshare.stack.embedded.service import Service, default_data
 
     wanted = Service(default_data(data), port, address)
@@ -41,7 +41,7 @@ def install(data: str | None, port: int | None, address: Address | None, only_pr
 @service.command()
 @json_option
 def remove(as_json: bool) -> None:
-    """Stop the registry, and don't start it with the machine. Its data stay."""
+    """Stop the registry, and no longer start it at boot. Its data are kept."""
     from polyshare.stack.embedded.service import remove as run
 
     removed = run()

@@ -101,7 +101,7 @@ def new_log(out: Output, data: str | None) -> None:
 @data_option
 @with_json
 def remove(out: Output, url: str, data: str | None) -> None:
-    """No longer ask the witness at URL."""
+    """Stop asking the witness at URL for signatures."""
     from polyshare.ledger.embedded.node import NodeFolder
 
     log = NodeFolder.of(Layout.find(data).data).log
@@ -112,15 +112,21 @@ def remove(out: Output, url: str, data: str | None) -> None:
 
 @witness.command()
 @click.argument("logs", nargs=-1, required=True, metavar="LOG_KEY…")
-@click.option("--folder", type=click.Path(file_okay=False, path_type=Path), default="witness", show_default=True)
+@click.option(
+    "--folder",
+    type=click.Path(file_okay=False, path_type=Path),
+    default="witness",
+    show_default=True,
+    help="The folder for the key and the checkpoints.",
+)
 @click.option("--name", default="polyshare-witness", show_default=True, help="A name for the verifier key.")
-@click.option("--host", default="127.0.0.1", show_default=True)
-@click.option("--port", type=click.IntRange(0, 65535), default=8090, show_default=True)
+@click.option("--host", default="127.0.0.1", show_default=True, help="The address to listen on.")
+@click.option("--port", type=click.IntRange(0, 65535), default=8090, show_default=True, help="The port to listen on.")
 @with_json
 def run(out: Output, logs: tuple[str, ...], folder: Path, name: str, host: str, port: int) -> None:
     """Sign the checkpoints of other registries' logs, if they only ever extend them.
 
-    The folder has the key and what was signed last: keep it, a witness that forgets can be deceived.
+    Keep the folder: it holds the key and the last signed checkpoints. Without those, a witness can be deceived.
     """
     from polyshare.ledger.embedded.witness import Signer, serve
 

@@ -36,9 +36,14 @@ _ORGANISATION = click.option("--organisation", metavar="ORG", help="Owner, if yo
 META = click.option(
     "--meta", "metadata", multiple=True, metavar="KEY=VALUE", help="Metadata field: a number, true, false or text."
 )
-UNSET = click.option("--unset", multiple=True, metavar="KEY", help="Don't keep this metadata field; repeatable.")
+UNSET = click.option(
+    "--unset", multiple=True, metavar="KEY", help="Drop this metadata field of the previous version; repeatable."
+)
 SIGN = click.option(
-    "--sign", type=_PATH, metavar="KEY", help="Sign with this Ed25519 SSH key; for one in an agent, its .pub file."
+    "--sign",
+    type=_PATH,
+    metavar="KEY",
+    help="Sign with this Ed25519 SSH key. For a key in ssh-agent, pass its .pub file.",
 )
 _VISIBILITY = click.option(
     "--visibility",
@@ -130,9 +135,9 @@ def model() -> None:
     metavar="CHANNEL=REF",
     help="A dataset, or a model to start from, in /opt/ml/input/data/CHANNEL; repeatable.",
 )
-@click.option("--image", help="Training environment: uv:NAME or oci:IMAGE.")
+@click.option("--image", help="Training environment: uv:NAME (see polyshare env list) or oci:IMAGE.")
 @click.option("--like", metavar="REF", help="Repeat the training of this model, except for the options given here.")
-@click.option("--resume", metavar="REF", help="Continue from this model's checkpoints. It is the default of --like.")
+@click.option("--resume", metavar="REF", help="Continue from this model's checkpoints. --like defaults to this model.")
 @click.option("--source", type=_PATH, help="Folder or file with training code, if the environment accepts it.")
 @click.option("--program", help="File of the source to run.  [default: train.py]")
 @click.option(
@@ -153,13 +158,13 @@ def model() -> None:
 @_selecting
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
-@click.option("--disk", metavar="4G", help="Limit of the training's files, including the model.")
+@click.option("--disk", metavar="4G", help="Size limit of the training's files, including the model.")
 @click.option("--cpus", type=click.IntRange(1), help="CPU cores.")
-@click.option("--gpus", type=click.IntRange(0), help="GPUs, which no other job uses meanwhile.")
+@click.option("--gpus", type=click.IntRange(0), help="Number of GPUs to reserve for the job.")
 @click.option("--gpu-type", metavar="NAME", help="Type of GPU, if the registry has several.")
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked dataset.")
 @click.option("--no-translate", is_flag=True, help="Don't translate the model to ONNX.")
-@click.option("--follow", is_flag=True, help="Wait until the training is finished.")
+@click.option("--follow", is_flag=True, help="Show the progress until the training is finished.")
 @click.option("--trial", is_flag=True, help="Run the training on this machine, and register nothing.")
 @click.option(
     "-o",
@@ -197,7 +202,7 @@ def add_model(
     output: Path | None,
     **selection: Any,
 ) -> int | None:
-    """Register a model and train it."""
+    """Train a model on a registered dataset, and register the result."""
     if output is not None and not trial:
         raise click.UsageError("--output needs --trial; use polyshare fetch for the files of a registered model")
     values = pairs(metadata, "--meta")
@@ -236,7 +241,7 @@ def add_model(
         if follow:
             if not out.as_json:
                 print_registered(registered)
-            return follow_asset(out, client, registered.id)
+            return follow_asset(out, client, registered.id, is_announced=True)
     out.answer(registered, lambda: print_registered(registered, f"polyshare status {registered.id} --follow"))
     return None
 

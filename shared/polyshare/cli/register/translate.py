@@ -27,8 +27,12 @@ from polyshare.errors import Invalid
     help="float32 runs on more hardware than float64. float16 and int8 make a network smaller, at a measured loss.  "
     "[default: the model's own]",
 )
-@click.option("--max-loss", type=click.FloatRange(0, 1), metavar="0.01", help="Bound of the loss of float16 or int8.")
-@click.option("--file", metavar="PATH", help="The model, if the asset has several.  [default: onnx/model.onnx]")
+@click.option(
+    "--max-loss", type=click.FloatRange(0, 1), metavar="0.01", help="The largest loss to accept from float16 or int8."
+)
+@click.option(
+    "--file", metavar="PATH", help="The model's file, if the asset contains several.  [default: onnx/model.onnx]"
+)
 @click.option(
     "--requirements",
     type=click.Path(exists=True, dir_okay=False),
@@ -36,7 +40,7 @@ from polyshare.errors import Invalid
 )
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
-@click.option("--disk", metavar="4G", help="Limit of the translation's files.")
+@click.option("--disk", metavar="4G", help="Size limit of the translation's files.")
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
 @click.option("--wait", is_flag=True, help="Wait until the translation is finished.")
 @with_json
@@ -71,8 +75,9 @@ def translate(
             **limits,
         )
         if wait:
-            out.note(f"translation {registered.id}")
-            return follow_asset(out, client, registered.id)
+            if not out.as_json:
+                fields([("translation", registered.id), ("contract", registered.address)])
+            return follow_asset(out, client, registered.id, is_announced=True)
         if example is not None:  # only the job can tell whether the example fits the model
             out.note(f"translation {registered.id}: waiting until the example is checked")
             *_, last = client.follow(registered.id)

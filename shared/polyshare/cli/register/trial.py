@@ -6,7 +6,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from polyshare.cli.document import print_data_report
-from polyshare.cli.output import Output, echo, fields, style
+from polyshare.cli.output import Output, echo, fields, show_value, style
 from polyshare.domain.metadata import DATA_REPORT
 
 if TYPE_CHECKING:
@@ -17,7 +17,7 @@ def answer_trial(out: Output, trial: Trial) -> int:
     """Print a trial's outcome. Returns exit code 1 if it failed."""
 
     def print_text() -> None:
-        fields([(name, value) for name, value in sorted(trial.metadata.items()) if name != DATA_REPORT])
+        fields([(name, show_value(value)) for name, value in sorted(trial.metadata.items()) if name != DATA_REPORT])
         print_data_report(trial.metadata.get(DATA_REPORT, "").splitlines())
         for warning in trial.warnings:
             echo(style(f"warning: {warning}", fg="yellow"))

@@ -29,7 +29,7 @@ def alias() -> None:
 )
 @with_json
 def set_(out: Output, ref: str, name: str, sign: Path | None) -> None:
-    """Point an alias at a version, for example: polyshare alias set org/name@3 production."""
+    """Point an alias at a version."""
     with out.client() as client:
         found = client.set_alias(ref, name, sign=sign)
     out.answer(found, lambda: _print(found))

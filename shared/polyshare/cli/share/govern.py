@@ -70,7 +70,7 @@ def share(
 @click.argument("organisation")
 @with_json
 def unshare(out: Output, ref: str, organisation: str) -> None:
-    """Revoke a grant. Copies that were already fetched remain."""
+    """End another organisation's access to an asset. Copies that it has fetched remain."""
     with out.client() as client:
         found = client.unshare(ref, organisation)
     out.answer(found, lambda: _print(found))
@@ -81,7 +81,7 @@ def unshare(out: Output, ref: str, organisation: str) -> None:
 @click.argument("to", type=click.Choice([v.value for v in Visibility]))
 @with_json
 def visibility(out: Output, ref: str, to: str) -> None:
-    """Set who can read an asset, in addition to its grants."""
+    """Set who can read an asset. Organisations that it is shared with keep their access."""
     with out.client() as client:
         found = client.set_visibility(ref, Visibility(to))
     out.answer(found, lambda: _print(found))
@@ -91,7 +91,7 @@ def visibility(out: Output, ref: str, to: str) -> None:
 @click.argument("ref")
 @with_json
 def grants(out: Output, ref: str) -> None:
-    """Show an asset's visibility and grants."""
+    """Show an asset's visibility, and the organisations that it is shared with."""
     with out.client() as client:
         found = client.grants(ref)
     out.answer(found, lambda: _print(found))

@@ -17,7 +17,7 @@ from polyshare.errors import Conflict, printable
 @click.argument("name")
 @click.option("--keep", type=click.IntRange(min=1), metavar="N", help="Keep the N newest usable versions.")
 @click.option("--older-than", metavar="AGE", help="Erase only versions older than this, such as 90d or 12w.")
-@click.option("--yes", is_flag=True, help="Don't ask.")
+@click.option("--yes", is_flag=True, help="Don't ask for confirmation.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be erased.")
 @with_json
 def prune(out: Output, name: str, keep: int | None, older_than: str | None, yes: bool, dry_run: bool) -> None:

@@ -14,7 +14,7 @@ _DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affec
 @click.command()
 @click.argument("ref")
 @click.option("--reason", help="Shown to everyone who fetches or verifies the asset.  [required without --dry-run]")
-@click.option("--descendants", is_flag=True, help="Also revoke everything made from it that you can govern.")
+@click.option("--descendants", is_flag=True, help="Also revoke everything made from it that you are allowed to revoke.")
 @_DRY_RUN
 @with_json
 def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run: bool) -> None:

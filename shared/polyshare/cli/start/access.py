@@ -127,7 +127,10 @@ def _sign_in(url: str, authority: str) -> dict[str, Any]:
 
 @click.group()
 def token() -> None:
-    """Print your token, or manage tokens for machines, such as a CI: a role in one organisation, until a date."""
+    """Print your token, or manage tokens for machines such as a CI server.
+
+    A machine's token has one role in one organisation, and expires.
+    """
 
 
 _organisation = click.option("--organisation", metavar="ORG", help="Organisation.  [default: your own]")
@@ -136,8 +139,14 @@ _organisation = click.option("--organisation", metavar="ORG", help="Organisation
 @token.command()
 @click.argument("name")
 @_organisation
-@click.option("--role", type=_ROLES, default="publisher", show_default=True)
-@click.option("--days", type=click.FloatRange(0, 366, min_open=True), default=90.0, show_default=True)
+@click.option("--role", type=_ROLES, default="publisher", show_default=True, help="The role in the organisation.")
+@click.option(
+    "--days",
+    type=click.FloatRange(0, 366, min_open=True),
+    default=90.0,
+    show_default=True,
+    help="Lifetime of the token.",
+)
 @with_json
 def create(out: Output, name: str, organisation: str | None, role: str, days: float) -> None:
     """Create a token. It is shown once. Use it as POLYSHARE_TOKEN, with the registry's address as POLYSHARE_URL."""
@@ -162,7 +171,7 @@ def print_(as_json: bool) -> None:
 @_organisation
 @with_json
 def list_(out: Output, organisation: str | None) -> None:
-    """List the valid tokens: all for admins, for others their own."""
+    """List your valid tokens. Admins see all tokens of the organisation."""
     with out.client() as client:
         found = client.tokens(organisation)
     rows = [(one.name, one.role, one.by, when(one.at), when(one.expires)) for one in found.tokens]
@@ -196,8 +205,8 @@ def web(only_print: bool, as_json: bool) -> None:
 @click.command()
 @click.argument("user")
 @data_option
-@click.option("--organisation", default="local", show_default=True)
-@click.option("--role", type=_ROLES, default="publisher", show_default=True)
+@click.option("--organisation", default="local", show_default=True, help="The organisation to join.")
+@click.option("--role", type=_ROLES, default="publisher", show_default=True, help="The role in the organisation.")
 @click.option("--days", type=click.FloatRange(0, 3650, min_open=True), default=90.0, help="Lifetime of the access.")
 @_json
 def invite(user: str, data: str | None, organisation: str, role: str, days: float, as_json: bool) -> None:
@@ -216,8 +225,9 @@ def invite(user: str, data: str | None, organisation: str, role: str, days: floa
 @click.command()
 @_json
 def join(as_json: bool) -> None:
-    """Log in to a registry with the link of an invitation, and trust its ledger from now on.
+    """Log in to a registry with an invitation, and trust its ledger from now on.
 
+    The command asks for the invitation's link, or reads it from standard input.
     Your earlier profile is kept in a file beside the new one.
     """
     path = profile_path(os.environ)

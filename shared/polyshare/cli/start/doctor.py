@@ -49,7 +49,7 @@ def doctor(
     gpu: bool,
     as_json: bool,
 ) -> None:
-    """Find problems of this machine and its registry, and say how to fix them. Exit code 1 if there are any."""
+    """Diagnose this machine and its registry, and suggest fixes. The exit code is 1 if there is a problem."""
     from polyshare.stack.doctor.machine import examine
 
     if cluster and gpu:

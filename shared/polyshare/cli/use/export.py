@@ -13,7 +13,7 @@ _FORMATS = ["model-signing", "provenance", "cyclonedx", "croissant", "mlmodel"]
 
 @click.command()
 @click.argument("ref")
-@click.option("--as", "form", type=click.Choice(_FORMATS), required=True, help="docs/export.md explains them.")
+@click.option("--as", "form", type=click.Choice(_FORMATS), required=True, help="The format to write.")
 @click.option("--key", type=click.Path(path_type=Path), help="Sign with this EC private key; a PEM file.")
 @click.option("-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="File.  [default: print it]")
 @with_json

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.cli.document import print_document
+from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
 from polyshare.cli.use.follow import FOLLOW_OPTIONS, Follow, configure_logs, refuse_given, watch_link, with_follow
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     show_default=True,
     help="Which files. The report has the log, and what a training saved.",
 )
-@click.option("--force", is_flag=True, help="Overwrite your files at the paths of the asset, and name them.")
+@click.option("--force", is_flag=True, help="Overwrite local files that differ from the asset's, and list them.")
 @click.option("--onnx", is_flag=True, help="Fetch a model's ONNX translation instead of its own files.")
 @max_age_option
 @click.option("--watch", is_flag=True, help="Keep running, and keep a link at the destination on the current version.")
@@ -100,7 +100,8 @@ def fetch(
         echo(f"{style('fetched', fg='green', bold=True)} {count}, {fetched.bytes:,} bytes{kept}: {folder}/")
         for path in fetched.replaced:
             echo(f"{style('replaced', fg='yellow')} {path}")
-        print_document(document)
+        echo()
+        print_summary(document, [("contract", document.address)])
         if fetched.revoked_sources:
             echo(style(f"warning: REVOKED sources: {', '.join(fetched.revoked_sources)}", fg="yellow"), err=True)
         if part == "main":  # verify knows only these files

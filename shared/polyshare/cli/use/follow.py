@@ -61,8 +61,10 @@ def with_follow(command: _Command) -> _Command:
     """Add the options; the command gets them as `follow`."""
 
     @click.option("--interval", default="5s", show_default=True, metavar="TIME", help="How often to ask the registry.")
-    @click.option("--fall-back", is_flag=True, help="After a revocation, use the version before, instead of none.")
-    @click.option("--allow-revoked", is_flag=True, help="Accept revoked sources, but no revoked version.")
+    @click.option("--fall-back", is_flag=True, help="After a revocation, use the previous version instead of none.")
+    @click.option(
+        "--allow-revoked", is_flag=True, help="Accept revoked sources. The version itself must not be revoked."
+    )
     @click.option(
         "--trust",
         type=click.Path(exists=True, dir_okay=False, path_type=Path),

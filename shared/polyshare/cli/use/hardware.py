@@ -179,7 +179,7 @@ def conform(out: Output, model: str, attest: Attest, target: Target, limits: Cal
     """Test a translation on this machine's hardware.
 
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
-    the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH. --attest publishes it.
+    the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH.
     """
     from polyshare.hardware.conform import conform as run_test
     from polyshare.hardware.statement import statement_of

@@ -27,7 +27,7 @@ def reproduce(out: Output, ref: str, attest: Attest) -> int:
 
     The inputs are verified, and the job runs in the same environment without network. Exit code 0: the same
     bytes; 1: other bytes; 2: other bytes, but this machine differs from the first, or the first run resumed from a
-    lost attempt. --attest publishes it.
+    lost attempt.
     """
     from polyshare.client.trust.reproduce import reproduce as repeat
 

@@ -58,9 +58,9 @@ def serve(
     threads: int | None,
     image: str | None,
 ) -> None:
-    """Answer predictions over HTTP: polyshare serve acme/late@production
+    """Serve a model's predictions over HTTP.
 
-    The server verifies each version, changes over when the alias moves, and stops using a version that is revoked.
+    The server verifies each version, switches when the alias moves, and stops using a version that is revoked.
     MODEL can also be a folder from `polyshare fetch --onnx`, which needs no registry.
 
     If POLYSHARE_SERVE_TOKEN is set, callers must send it as a bearer token.

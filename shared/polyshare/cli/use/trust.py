@@ -34,9 +34,9 @@ def trust() -> None:
 )
 @with_json
 def pin(out: Output, source: Path | None) -> None:
-    """Trust the keys in FILE, or those that your registry names.
+    """Trust the keys in FILE, or the keys that your registry publishes.
 
-    Get FILE in another way than from the registry, such as from its operator's website.
+    Get FILE from a source other than the registry, such as its operator's website.
     """
     document = _document(read_trust(source)) if source else _from_registry(out)
     document["first_use"] = source is None
@@ -60,7 +60,7 @@ def pin(out: Output, source: Path | None) -> None:
 @click.argument("key", type=click.Path(exists=True, dir_okay=False, path_type=Path), metavar="KEY.pub")
 @with_json
 def signer(out: Output, name: str, key: Path) -> None:
-    """Demand signatures of registrants, and accept those of NAME's Ed25519 SSH key."""
+    """Require that assets are signed, and trust NAME's Ed25519 SSH key as a signer."""
     line = key.read_text().strip()
     found = fingerprint(parse_key(line))
     saved = read_profile(profile_path(os.environ))
@@ -72,10 +72,10 @@ def signer(out: Output, name: str, key: Path) -> None:
 
 
 @trust.command()
-@click.option("--yes", is_flag=True, help="Don't ask.")
+@click.option("--yes", is_flag=True, help="Don't ask for confirmation.")
 @with_json
 def accept(out: Output, yes: bool) -> None:
-    """Go on with a registry whose ledger was rewritten, such as by a restore from a backup.
+    """Keep using a registry whose ledger was rewritten, such as by a restore from a backup.
 
     Ask its operator first: a restore loses records and revocations, and looks the same as a forgery. You keep trusting
     the same key and witnesses, and polyshare trust show lists each rewrite that you accepted.
@@ -102,7 +102,7 @@ def accept(out: Output, yes: bool) -> None:
 @trust.command()
 @with_json
 def show(out: Output) -> None:
-    """Show the ledger and the keys that you trust. With --json, for others to pin."""
+    """Show the ledger and the keys that you trust. --json prints a file that others can pin."""
     root = pinned()
     if root is None:
         raise Misconfigured("you trust no ledger yet: polyshare trust pin")
@@ -123,7 +123,7 @@ def show(out: Output) -> None:
 )
 @with_json
 def diff(out: Output, source: Path | None) -> int:
-    """Compare what you trust with FILE, or with what your registry names now. Exit code 1 if they differ."""
+    """Compare your trust root with FILE, or with the registry's current one. Exit code 1 if they differ."""
     root = pinned()
     mine = _document(root) if root else {}
     other = _document(read_trust(source)) if source else _from_registry(out)

@@ -37,10 +37,12 @@ _File = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 @click.command()
 @click.argument("path", type=click.Path(path_type=Path))
-@click.option("--proof", type=_File, metavar="FILE", help="Written by polyshare prove, if there is no polyshare.json.")
-@click.option("--trust", type=_File, metavar="FILE", help="Whom to trust.  [default: polyshare trust show]")
+@click.option(
+    "--proof", type=_File, metavar="FILE", help="A file from polyshare prove; needed if there is no polyshare.json."
+)
+@click.option("--trust", type=_File, metavar="FILE", help="A trust root's file.  [default: polyshare trust show]")
 @click.option("--rpc", metavar="URL", help="Ask this node of the ledger for the newest state, not the registry.")
-@click.option("--offline", is_flag=True, help="Ask nobody. Revocations after the proof was made stay unnoticed.")
+@click.option("--offline", is_flag=True, help="Use no network. Revocations after the proof was made stay unnoticed.")
 @click.option("--partial", is_flag=True, help="Accept a folder that lacks some of the asset's files.")
 @click.option("--allow-revoked", is_flag=True, help="Accept revoked sources. The asset itself must not be revoked.")
 @max_age_option
@@ -56,7 +58,7 @@ def verify(
     allow_revoked: bool,
     max_age: int | None,
 ) -> int:
-    """Check what is claimed of a file or folder, without trusting whoever sent it.
+    """Check a file or folder against the ledger, without trusting whoever sent it.
 
     Exit code 0: verified; 1: refuted or revoked; 2: something could not be checked.
     """
@@ -99,7 +101,9 @@ def _required(root: TrustRoot | None) -> TrustRoot:
 @click.command()
 @click.argument("ref")
 @click.argument("paths", nargs=-1, metavar="[PATH]...")
-@click.option("-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="[default: NAME.proof]")
+@click.option(
+    "-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="The file to write.  [default: NAME.proof]"
+)
 @with_json
 def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) -> None:
     """Write a file that proves an asset, or only some of its files, to anyone with a copy of them."""
@@ -141,10 +145,12 @@ def _write_list(listing: Listing, path: Path) -> None:
 @click.command()
 @click.argument("ref")
 @click.option("--field", "names", multiple=True, required=True, metavar="NAME", help="A metadata field; repeatable.")
-@click.option("-o", "--output", type=click.Path(dir_okay=False, path_type=Path), required=True)
+@click.option(
+    "-o", "--output", type=click.Path(dir_okay=False, path_type=Path), required=True, help="The file to write."
+)
 @with_json
 def disclose(out: Output, ref: str, names: tuple[str, ...], output: Path) -> None:
-    """Write a file that proves some metadata of an asset to anyone, and shows nothing else of it."""
+    """Write a file that proves chosen metadata fields of an asset, without revealing the others."""
     with out.client() as client:
         data = msgspec.json.encode(make(client.checked_document(ref), names))
     output.write_bytes(data)
@@ -158,7 +164,12 @@ def disclose(out: Output, ref: str, names: tuple[str, ...], output: Path) -> Non
 
 @click.command()
 @click.option(
-    "-o", "--output", type=click.Path(dir_okay=False, path_type=Path), default="verify.html", show_default=True
+    "-o",
+    "--output",
+    type=click.Path(dir_okay=False, path_type=Path),
+    default="verify.html",
+    help="The file to write.",
+    show_default=True,
 )
 @with_json
 def verifier(out: Output, output: Path) -> None:

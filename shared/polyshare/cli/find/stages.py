@@ -1,0 +1,50 @@
+"""The stored stages of an asset, in the words of a user."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from polyshare.api import Stage, Status
+
+_Words = Mapping[str, str | None]  # None leaves a stage out; a stage without an entry keeps its stored name
+
+_OF_ALL: _Words = {
+    "queued": "waiting in the queue",
+    "started": None,
+    "waiting": "waiting for an environment or for resources",
+    "anchored": "recorded on the ledger",
+    "result anchored": "result recorded on the ledger",
+    "revoked on ledger": "revocation recorded on the ledger",
+    "translation registered": "translation to ONNX requested",
+    "not translated": "not translated to ONNX",
+    "interrupted": "interrupted; saving the checkpoints",
+    "purged": "removed from the disk",
+    "rebuilt": "restored by polyshare rebuild",
+    "damaged": "a file is damaged",
+    "repaired": "a file was repaired",
+}
+_OF_UPLOADS: _Words = {"preparing": None, "fetching": None, "running": "reading the files", "publishing": None}
+_OF_JOBS: _Words = {
+    "uploading": None,
+    "registered": None,
+    "preparing": "preparing the environment",
+    "fetching": "downloading the inputs",
+}
+_OF_KIND: Mapping[str, _Words] = {
+    "model": {**_OF_JOBS, "running": "training", "publishing": "storing the results"},
+    "translation": {
+        **_OF_JOBS,
+        "running": "translating, and comparing the outputs",
+        "publishing": "storing the results",
+    },
+    "evaluation": {**_OF_JOBS, "running": "scoring the model", "publishing": "storing the scores"},
+}
+
+
+def describe_stage(stage: Stage, status: Status) -> str | None:
+    """The line of a stage; None if the stage tells a user nothing."""
+    words = {**_OF_ALL, **_OF_KIND.get(status.kind, _OF_UPLOADS)}.get(stage.stage, stage.stage)
+    is_detail_shown_later = stage.detail in (status.reason, status.translation)
+    if words is None or not stage.detail or is_detail_shown_later:
+        return words
+    return f"{words}: {stage.detail}"

@@ -1,0 +1,67 @@
+"""What show, status, list and compare print for a person."""
+
+import re
+
+import pytest
+
+from polyshare.cli import main
+
+HASH = re.compile(r"[0-9a-f]{40}")
+
+
+@pytest.fixture
+def run(server, capsys):
+    def printed(*command):
+        assert main(command) == 0
+        return capsys.readouterr().out
+
+    return printed
+
+
+def rows(text):
+    return [re.split(r"  +", line.strip()) for line in text.splitlines()]
+
+
+def test_show_leads_with_the_state_and_prints_hashes_on_request(server, alice, run):
+    dataset = server.world.dataset(name="digits", metadata={"description": "Handwritten", "licence": "MIT"})
+    alice.set_alias(dataset.id, "best")
+    shown = run("show", "acme/digits")
+    assert rows(shown)[:3] == [
+        ["acme/digits@1", "dataset", "registered"],
+        ["aliases", "best"],
+        ["description", "Handwritten"],
+    ]
+    assert [shown.count(text) for text in (dataset.id, "Handwritten", "MIT")] == [1, 1, 1]
+    assert not HASH.search(shown)
+    assert ["contract", dataset.address] in rows(run("show", "acme/digits", "--hashes"))
+
+
+def test_scores_are_rounded_and_keep_their_baseline_and_rows(server, run):
+    scores = {"metric_f1": 2 / 3, "metric_f1_baseline": 1 / 3, "metric_test_rows": 1200, "metric_train_rows": 7}
+    server.world.imported(name="net", metadata=scores | {"parameter_rate": 0.00012345})
+    server.world.imported(name="net", metadata={"metric_f1": 1 / 7})
+    shown = rows(run("show", "acme/net@1"))
+    assert ["f1", "0.6667", "0.3333", "1,200 test rows"] in shown
+    assert ["train_rows", "7"] in shown, "no score shows this count"
+    assert ["parameter", "rate=0.00012345"] in shown
+    compared = rows(run("compare", "acme/net@1", "acme/net@2"))
+    assert ["metric f1", "0.6667", "0.1429"] in compared
+    assert ["parameter rate", "0.00012345", "–"] in compared
+    assert [row[-1] for row in rows(run("list", "--sort", "f1"))[1:3]] == ["0.6667", "0.1429"]
+
+
+def test_a_model_from_the_queue_to_a_revoked_dataset(server, alice, run):
+    dataset = server.world.dataset(name="digits")
+    model = server.world.model(dataset.id, name="forest")
+    assert run("show", model.id).endswith("polyshare status acme/forest@1 --follow\n")
+    server.world.settle(sweeps=4)
+    followed = run("status", model.id, "--follow")
+    stages = {row[1] for row in rows(followed) if re.fullmatch(r"\d\d:\d\d:\d\d", row[0])}
+    assert {"waiting in the queue", "recorded on the ledger", "trained", "result recorded on the ledger"} <= stages
+    assert not stages & {"uploading", "registered", "started", "anchored", "running", "publishing"}
+    assert followed.count(model.id) == 1
+    alice.revoke(dataset.id, "wrong labels")
+    shown = run("show", model.id)
+    assert ["dataset", "acme/digits@1"] in rows(shown)
+    assert "made from acme/digits@1, which is REVOKED" in shown
+    assert "REVOKED: wrong labels" in run("show", dataset.id)
