@@ -60,12 +60,13 @@ lint: setup-dev  ## style, types, and the layers of imports
 	$(BIN)/python -m tools.program_types
 
 # The manual links to these files, so the site contains them too.
-MANUAL := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs examples infra tests/support/skips.py tests/platform/conftest.py
+MANUAL := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs examples infra tests/support/skips.py tests/platform/conftest.py \
+  shared/polyshare/verify/javascript/verify.html shared/polyshare/translation/certificate.schema.json
 
-docs: .make/mkdocs  ## build the manual as a site with search in .make/site, and check its links
+docs: .make/zensical  ## build the manual as a site with search in .make/site, and check its links
 	@rm -rf .make/manual && mkdir .make/manual
 	@git ls-files -z --cached --others --exclude-standard $(MANUAL) | xargs -0 cp --parents -t .make/manual
-	.make/mkdocs/bin/mkdocs build --strict
+	.make/zensical/bin/zensical build --strict --clean
 	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory .make/site 8001"
 
 bench: .make/bench  ## the speed goals, as ratios against named peers in the same run
@@ -236,8 +237,8 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 	@echo "installing Azurite"
 	@$(NPM) install --prefix $@ --no-audit --no-fund --loglevel=error azurite@3.37.0
 
-.make/mkdocs: .make/uv requirements/docs.txt
-	@echo "installing MkDocs"
+.make/zensical: .make/uv requirements/docs.txt
+	@echo "installing Zensical"
 	@$(BIN)/uv venv -q --allow-existing --python $(BIN)/python $@
 	@$(BIN)/uv pip sync -q --python $@/bin/python --require-hashes requirements/docs.txt
 	@touch $@

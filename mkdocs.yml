@@ -1,9 +1,9 @@
-# `make docs` copies the manual and the files that it links to, with their paths, so that links work here as they do in the repository.
+# The site of the manual, for Zensical. `make docs` copies the pages and the files that they link to with their paths,
+# so that the same links work on the site and in the repository.
 site_name: polyshare
 docs_dir: .make/manual
 site_dir: .make/site
 theme:
-  name: material
   font: false
   features: [navigation.tabs, navigation.footer, content.code.copy, search.highlight]
 markdown_extensions:
@@ -13,12 +13,6 @@ markdown_extensions:
   - pymdownx.superfences:
       custom_fences:
         - {name: mermaid, class: mermaid, format: !!python/name:pymdownx.superfences.fence_code_format ""}
-validation:
-  omitted_files: warn
-  unrecognized_links: warn
-  anchors: warn
-not_in_nav: |
-  /infra/
 nav:
   - Start:
       - README.md

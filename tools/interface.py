@@ -35,6 +35,11 @@ def interface(root, earlier=()):
     return dict(found)
 
 
+def _written_pages(root):
+    """The manual, without the pages that are generated from the code."""
+    return [page for page in root.glob("docs/**/*.md") if not page.read_text().startswith("<!-- Generated")]
+
+
 def broken(released, today):
     """What a program for the release would miss, or would now have to pass."""
     found = []

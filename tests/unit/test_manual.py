@@ -12,6 +12,11 @@ def test_the_index_links_to_every_page():
     assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md")} - linked == {"README.md"}
 
 
+def test_the_sites_navigation_has_every_page():
+    listed = set(re.findall(r"- (docs/\S+)", (ROOT / "mkdocs.yml").read_text("utf-8")))
+    assert {str(page.relative_to(ROOT)) for page in DOCS.rglob("*.md")} == listed
+
+
 def test_troubleshooting_quotes_messages_that_exist():
     source = "".join(path.read_text("utf-8") for path in (ROOT / "shared").rglob("*.py"))
     quotations = re.findall(r"^### (.*)", (DOCS / "troubleshooting.md").read_text("utf-8"), re.MULTILINE)
