@@ -24,6 +24,7 @@ def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path:
         assert "identical" in done.stdout.splitlines()
         check_signed_training(client)
         check_aliases(server, client)
+        check_evaluations(server, client)
 
 
 def check_signed_training(client: Machine) -> None:
@@ -45,4 +46,14 @@ def check_aliases(new: Machine, old: Machine) -> None:
     new.polyshare("fetch", "local/signed@production", "-o", "by-new", "--max-age", "1min")
     assert old.json("verify", "by-old")["verdict"] == old.json("verify", "by-new", "--offline")["verdict"] == "verified"
     assert old.json("list") == listed
+    old.polyshare("audit-ledger")
+
+
+def check_evaluations(new: Machine, old: Machine) -> None:
+    """An evaluation is a kind of asset that the old client doesn't know."""
+    listed, children = old.json("list"), old.json("lineage", "local/digits")
+    new.polyshare("evaluate", "local/digits-forest@1", "--dataset", "local/digits", "--wait")
+    assert (old.json("list"), old.json("lineage", "local/digits")) == (listed, children)
+    old.polyshare("fetch", "local/digits", "-o", "evaluated")
+    assert old.json("verify", "evaluated")["verdict"] == "verified"
     old.polyshare("audit-ledger")

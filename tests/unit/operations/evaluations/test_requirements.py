@@ -8,7 +8,7 @@ from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.parcels import HEADER, changed, text
 from tests.support.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate, translation
 from tests.support.vouched_registry import vouched_registry
-from tests.support.world import ADMIN, ALICE, CAROL
+from tests.support.world import ADMIN, ALICE, CAROL, World
 
 
 def require(world, dataset, caller=ADMIN, **terms):
@@ -122,15 +122,18 @@ def test_a_requirement_outlasts_the_erasure_of_its_version_and_the_database(worl
         promote(world, second)
 
 
-def test_a_partners_requirement_compares_only_rounded_scores(world):
+def test_a_partners_requirement_compares_only_rounded_scores(database):
+    world = World(settings={"database": database})
     model, dataset = add_model(world, visibility="public"), add_rows(world, CAROL)
     world.govern("share", dataset.id, {"organisation": "acme", "evaluate_only": {"evaluations": 5}}, CAROL)
     exact = evaluate(world, model, dataset, CAROL).scores["f1"].value
-    require(world, dataset, where=["f1>=0.92"])
+    require(world, dataset, where=["f1>=0.92"], no_worse=["f1"])
     with pytest.raises(Conflict, match="has no evaluation"):
         promote(world, model)
     assert exact < evaluate(world, model, dataset).scores["f1"].value == 0.92
     promote(world, model)
+    assert world.get("evaluate", f"/{model.id}/evaluations").evaluations[0].rounded
+    assert len(world.govern("revoke", dataset.id, {"reason": "x", "descendants": True}, CAROL).descendants) == 2
 
 
 @pytest.mark.slow
