@@ -1,4 +1,4 @@
-"""Train on each new version of a dataset, and move an alias only if the model is better.
+"""Train on each new version of a dataset, and move an alias only if the new model is no worse.
 
     python promote.py local/parcels local/late@production local/holdout 9000
 

@@ -1,4 +1,4 @@
-"""The README, the tutorials and all examples work as written, on one registry."""
+"""The README, the tutorials and most examples work as written, on one registry."""
 
 import json
 import re
