@@ -13,7 +13,6 @@ import click
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.errors import Conflict, Invalid
-from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.settings import Settings
 from polyshare.stack.formats import FORMAT, format_of
 from polyshare.stack.layout import Layout
@@ -89,6 +88,7 @@ def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[Checked, 
 @contextmanager
 def _registry(out: Output, data: str | None, cluster: bool, namespace: str | None) -> Iterator[Ports]:
     if cluster:
+        from polyshare.jobs.argo.kubernetes import KubernetesApi
         from polyshare.stack.doctor.cluster_access import Seen, cluster_ports, deployed_functions
 
         api = KubernetesApi.of_kubeconfig(namespace or "polyshare")

@@ -13,7 +13,7 @@ _DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affec
 
 @click.command()
 @click.argument("ref")
-@click.option("--reason", help="Shown to everyone who fetches or verifies the asset.  [required without --dry-run]")
+@click.option("--reason", help="Shown to everyone who can still read the asset.  [required without --dry-run]")
 @click.option("--descendants", is_flag=True, help="Also revoke everything made from it that you are allowed to revoke.")
 @_DRY_RUN
 @with_json
@@ -31,7 +31,7 @@ def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run
         echo(f"{style('revoked', fg='red', bold=True)} {ref}: {reason}")
         _print(found)
         if any(one.governable and not one.revoked for one in found.descendants):
-            echo("to revoke your descendants too, repeat the command with --descendants")
+            echo("to also revoke what was made from it, repeat the command with --descendants")
         following(f"polyshare show {found.id}")
 
     out.answer(found, print_text)
@@ -70,7 +70,7 @@ def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
 def _dry_run(out: Output, ref: str) -> None:
     with out.client() as client:
         found = client.impact(ref)
-    out.note(f"dry run: {found.id} was not changed")
+    out.note(f"dry run: {printable(ref)} was not changed")
     out.answer(found, lambda: _print(found))
 
 

@@ -14,7 +14,6 @@ import click
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option
 from polyshare.errors import Invalid
-from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.preflight.variables import Variables, to_hcl
 from polyshare.stack.layout import Layout
 
@@ -79,6 +78,7 @@ def doctor(
 
 
 def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Callable[[str], None]) -> Diagnosis:
+    from polyshare.jobs.argo.kubernetes import KubernetesApi
     from polyshare.stack.doctor.diagnosis import examine_cluster
 
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the probes are deleted then too

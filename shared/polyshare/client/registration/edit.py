@@ -55,8 +55,8 @@ def _editable(connection: Connection, ref: str) -> api.AssetDocument:
     document = checked_document(connection, ref)
     if document.kind not in ("dataset", "imported_model"):
         raise Invalid(
-            f"{ref} was made by a job, so a next version needs a job too: "
-            "for a model, run polyshare model add --like with the metadata"
+            f"{ref} was made by a job, so its metadata can't be edited. "
+            f"To train a model again with other metadata, run polyshare model add --like {ref} --meta KEY=VALUE"
         )
     if document.name is None:
         raise Invalid(f"{ref} has no name, so it has no next version: fetch it, and register the folder with --name")
