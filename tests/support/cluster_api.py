@@ -1,6 +1,7 @@
 """An API server that replays recorded answers of a real one (tests/vectors/cluster), with changes made by a test.
 
 `KUBECONFIG=… python -m tests.support.cluster_api NAMESPACE > tests/vectors/cluster/whole.json` records a cluster.
+A function that is newer than the recordings has a renamed copy of another function's Service in them.
 """
 
 from __future__ import annotations

@@ -53,6 +53,8 @@ class Record:
 
     def __post_init__(self) -> None:
         label = self.kind.label
+        if self.kind is not self.kind.definition:
+            raise Invalid(f"{self.kind.with_article} has the record of {self.kind.definition.with_article}")
         if len(self.id) != 16 or not any(self.id):
             raise Invalid("a record's id is 16 bytes, not all zero")
         if len(self.commitment) != 32 or len(self.metadata_root) != 32:

@@ -59,7 +59,7 @@ def test_head_is_a_hash_chain_over_the_addresses():
 
 @st.composite
 def records(draw):
-    kind = draw(st.sampled_from(Kind))
+    kind = draw(st.sampled_from(Kind)).definition
     trained = kind in (Kind.MODEL, Kind.TRANSLATION)
     return Record(
         id=draw(st.binary(min_size=16, max_size=16).filter(any)),
@@ -73,6 +73,11 @@ def records(draw):
         environment=draw(st.binary(min_size=32, max_size=32)) if trained else None,
         opset=draw(st.integers(0, 2**16 - 1)) if kind == Kind.TRANSLATION else None,
     )
+
+
+def test_an_evaluation_has_no_record_of_its_own_kind():
+    with pytest.raises(Invalid, match="an evaluation has the record of a model"):
+        Record(b"1" * 16, Kind.EVALUATION, bytes(32), bytes(32), parents=(bytes(20),), environment=bytes(32))
 
 
 @given(records())

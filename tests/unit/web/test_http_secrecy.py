@@ -82,7 +82,7 @@ def test_content_search_requires_read_access(http: HttpWorld) -> None:
     held = http.world.dataset({"a.csv": SECRET}, visibility="private")
     root = http.call("fetch_asset", "GET", f"/{held.id}").json["content"]["root"]
     assert [a["id"] for a in http.call("catalogue", "GET", f"/content/{root}").json["assets"]] == [held.id]
-    nothing = {"assets": [], "cursor": None, "truncated": False}
+    nothing = {"assets": [], "cursor": None, "truncated": False, "notice": None}
     for caller in (STRANGER, COLLEAGUE, ANONYMOUS):
         assert http.call("catalogue", "GET", f"/content/{root}", caller=caller).json == nothing
 
