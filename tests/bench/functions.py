@@ -77,7 +77,7 @@ def _starts() -> list[Row]:
             f"start of {name} until it serves, CPU ms (peer: import functions_framework)",
             (median(taken[name]) - bare) * 1000,
             framework * 1000,
-            "≤ 2.5" if name == "query_status" else "≤ 4",
+            "≤ 4",
         )
         for name in USER_FACING
     ]

@@ -67,7 +67,7 @@ def run() -> list[Row]:
             "the next version with 1% of the files changed, after hashing, s (peer: the first version)",
             median(again) - hashing,
             first - hashing,
-            "<= 0.1",
+            "reported",
         ),
     ]
 

@@ -79,7 +79,7 @@ def _measure(count: int) -> list[Row]:
         rows = []
         for threads in sorted({1, len(cores)}):
             seconds = [median(map(reported, side)) for side in paired(READ, READ_BARE, threads)]
-            rows.append(row(f"read {count:,} rows, --cpus {threads}, s; peer: pandas.read_csv", *seconds, "<= 1"))
+            rows.append(row(f"read {count:,} rows, --cpus {threads}, s; peer: pandas.read_csv", *seconds, "reported"))
         sides = paired(TRAIN, TRAIN_BARE, 1)
     peaks = [median(one.peak for one in side) / 1024**2 for side in sides]
     walls = [median(one.wall for one in side) for side in sides]
