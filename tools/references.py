@@ -36,7 +36,8 @@ VARIABLES = {
     "POLYSHARE_DEBUG": "if set, commands show the traceback of an unexpected error",
     "XDG_STATE_HOME": "the client keeps unfinished uploads, ledger checkpoints and served models below it; "
     "default: `~/.local/state`",
-    "HTTP_PROXY, HTTPS_PROXY, NO_PROXY": "the client's proxy. Requests to this machine use it only if the proxy is on this machine too, "
+    "HTTP_PROXY, HTTPS_PROXY, NO_PROXY": "the client's proxy. "
+    "Requests to this machine use it only if the proxy is on this machine too, "
     "and `NO_PROXY` is set but empty",
     "npm_config_registry": "the npm mirror for [downloads](../operate.md#downloads); default: as in `~/.npmrc`",
 }

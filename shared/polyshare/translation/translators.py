@@ -53,8 +53,8 @@ class Signature(msgspec.Struct, frozen=True):
 class Translator:
     """Translates models of a framework to ONNX.
 
-    Its folder in shared/environments has two programs, described in docs/reference/translators.md: translate.py converts a model,
-    predict.py runs it.
+    Its folder in shared/environments has two programs, described in docs/reference/translators.md: translate.py
+    converts a model, predict.py runs it.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Declares the models that the tests train and translate, and so the cells of the matrix in docs/reference/translation-matrix.md.
+"""Declares the models that the tests train and translate: the cells of docs/reference/translation-matrix.md.
 
 Each module of models/ declares those of one framework. Two kinds of process import it: the tests, which have no
 framework, and a program in the framework's environment, which trains one of its models:
