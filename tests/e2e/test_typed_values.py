@@ -36,7 +36,7 @@ def test_card_and_options_of_a_dataset(stack: Machine, tmp_path: Path) -> None:
     (grant,) = stack.json("share", added, "acme", "--until", "2w")["grants"]
     assert grant["expires"] == pytest.approx(time.time() + 14 * 86_400, abs=300)
     refused = stack.polyshare("dataset", "add", str(tmp_path / "a.csv.gz"), "--split", "0.2", expect=1)
-    assert "hold out a tenth" in refused.stderr
+    assert "choose its validation rows themselves" in refused.stderr
 
 
 def test_card_is_found_in_a_pack(stack: Machine) -> None:
