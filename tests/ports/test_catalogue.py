@@ -434,6 +434,20 @@ def test_new_sqlite_database_is_planned_as_a_large_one(tmp_path: Path, monkeypat
     catalogue.close()
 
 
+def test_sqlite_plans_a_statement_with_a_limit_only_once(tmp_path):
+    query, planned = sa.select(assets.c.id).limit(5).offset(2), []
+
+    def authorise(action, *_):  # SQLite calls this while it plans
+        planned.append(action)
+        return sqlite3.SQLITE_OK
+
+    with closing(Catalogue(f"sqlite:///{tmp_path}/catalogue.db")) as catalogue, catalogue.reading() as connection:
+        connection.connection.driver_connection.set_authorizer(authorise)
+        for _ in range(3):
+            connection.execute(query).all()
+    assert planned.count(sqlite3.SQLITE_SELECT) == 1
+
+
 def test_locked_database_raises_unavailable(tmp_path: Path) -> None:
     catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
     with catalogue.reading() as connection:

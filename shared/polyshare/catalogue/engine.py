@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 import sqlalchemy as sa
+from sqlalchemy.dialects.sqlite.base import SQLiteCompiler
 from sqlalchemy.pool import PoolProxiedConnection
 
 from polyshare.disk.private_files import read_secret
@@ -41,7 +42,16 @@ def _sqlite(url: sa.URL) -> sa.Engine:
     )
     sa.event.listen(engine, "connect", _tune_sqlite)
     _begin_by(engine, _begin_sqlite)
+    engine.dialect.statement_compiler = _ReusablePlans
     return engine
+
+
+class _ReusablePlans(SQLiteCompiler):
+    """Writes `LIMIT +?`. With a bare `LIMIT ?`, newer versions of SQLite plan the statement again for each run."""
+
+    def limit_clause(self, select: sa.Select[Any], **options: Any) -> str:
+        clause: str = super().limit_clause(select, **options)  # type: ignore[no-untyped-call]
+        return clause.replace("LIMIT ", "LIMIT +", 1)
 
 
 def purpose(connection: sa.Connection, *, writes: bool, flushed: bool = True) -> None:

@@ -61,7 +61,7 @@ def listing(
     is_readable = readable(caller, now)
     wanted = [assets.c.state.not_in(UNACKNOWLEDGED), *_named(kind, organisation, name)]
     if q:
-        wanted.append(_matches(ports, q[:100].lower()))  # names are in lower case, and only SQLite ignores case
+        wanted.append(_matches(ports, q[:100].lower()))  # names are in lower case
     wanted += _with_content(sha256, content_root)
     dialect = ports.catalogue.dialect
     conditions = [condition for text in where for condition in read_conditions(text)]
@@ -181,7 +181,9 @@ def _test_set(model: Asset) -> object:
 
 def _matches(ports: Ports, q: str) -> Condition:
     """Whether an asset's name has this text. Few names are found in their index first, which is faster."""
-    contains = assets.c.name.contains(q, autoescape=True)
+    contains: Condition = assets.c.name.contains(q, autoescape=True)
+    if ports.catalogue.dialect == "sqlite":
+        contains = sa.func.instr(assets.c.name, q) > 0  # its LIKE takes up to three times as long
     names = sa.select(assets.c.organisation, assets.c.name).where(contains).distinct().limit(_FEW_NAMES + 1)
     with ports.catalogue.reading() as connection:
         found = [tuple(row) for row in connection.execute(names)]
@@ -193,10 +195,13 @@ def _matches(ports: Ports, q: str) -> Condition:
 
 def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence[Asset], now: float) -> dict[str, str]:
     """References of the named models that the translations on a page were made from, by translation."""
+    translations = [row.id for row in page if row.kind == Kind.TRANSLATION]
+    if not translations:
+        return {}
     found = connection.execute(
         sa.select(parents.c.asset, assets.c.organisation, assets.c.name, assets.c.version)
         .join(assets, assets.c.id == parents.c.parent)
-        .where(parents.c.asset.in_([row.id for row in page if row.kind == Kind.TRANSLATION]))
+        .where(parents.c.asset.in_(translations))
         .where(parents.c.role == "model", assets.c.name.is_not(None), readable(caller, now))
     )
     return {translation: f"{organisation}/{name}@{version}" for translation, organisation, name, version in found}
