@@ -21,9 +21,11 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         (old.home / "small.csv").write_text("x,y\n1,2\n")
         old.polyshare("dataset", "add", "large.bin", "--name", "large")
         token = old.polyshare("token", "create", "ci").stdout.strip()
+        old.polyshare("visibility", "local/large", "public")  # the rebuild also notes this in its audit log
         first = old.json("backup", str(tmp_path / "backup"))
         old.polyshare("dataset", "add", "small.csv", "--name", "small")
         second = old.json("backup", str(tmp_path / "backup"))
+        audited = old.json("audit")
         assert first["copied_bytes"] > 20_000_000
         assert second["copied_bytes"] < 100_000
         (new.home / "mine").mkdir()
@@ -40,13 +42,13 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         assert new.json("restore", str(tmp_path / "backup"))["assets"] == 2
         assert "another folder" in new.polyshare("restore", str(tmp_path / "backup"), expect=1).stderr
         new.polyshare("up", "--detach")
+        assert new.json("audit") == audited
         assert new.json("status", "local/large")["address"] == known
         for name in ("large", "small"):
             new.polyshare("fetch", f"local/{name}", "-o", name)
             assert "refuted" not in new.polyshare("verify", name).stdout
         assert new.json("check")["well"]
         new.polyshare("verify", str(old.home / "seen"), environ={"XDG_STATE_HOME": str(old.home / ".local/state")})
-        assert "create_token" in new.polyshare("audit").stdout
         new.polyshare("list", environ={"POLYSHARE_TOKEN": token})
         new.polyshare("dataset", "add", "small/small.csv", "--name", "small")
         assert new.json("backup", str(tmp_path / "backup"))["copied_bytes"] < 100_000

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import sqlite3
 import time
 from collections.abc import Callable
-from contextlib import closing
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,6 +12,7 @@ from polyshare.bootstrap import build
 from polyshare.errors import Unavailable
 from polyshare.settings import Settings
 from polyshare.stack import listening
+from polyshare.stack.embedded.carry_over import carry_over
 from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
@@ -22,9 +21,6 @@ if TYPE_CHECKING:
     from polyshare.operations.recovery.rebuild import Rebuilt
 
 _PATIENCE = 60.0  # seconds: after a crash, the store accepts requests before it has loaded its data
-_SHARED_COLUMNS = (
-    "SELECT name FROM pragma_table_info(:table, 'main') INTERSECT SELECT name FROM pragma_table_info(:table, 'old')"
-)
 
 
 def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str, int]:
@@ -41,7 +37,7 @@ def rebuild_database(layout: Layout, *, say: Callable[[str], None]) -> dict[str,
             settings = Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})
             found = _patiently(lambda: _rebuilt(settings, draft), say)
             if layout.database.exists():
-                _keep_records(layout.database, draft, say)
+                carry_over(layout.database, draft)
                 aside = layout.database.with_name(f"{layout.database.name}.before-{time.strftime('%Y%m%dT%H%M%S')}")
                 _move(layout.database, aside)
                 say(f"the old database is kept as {aside}")
@@ -62,19 +58,6 @@ def _rebuilt(settings: Settings, draft: Path) -> Rebuilt:
         return rebuild(ports)
     finally:
         ports.catalogue.close()  # moves the write-ahead log into the database file
-
-
-def _keep_records(old: Path, new: Path, say: Callable[[str], None]) -> None:
-    """Copy what only the old database has, if it can still be read."""
-    try:
-        with closing(sqlite3.connect(new)) as connection, connection:
-            connection.execute("ATTACH ? AS old", (str(old),))
-            for table in ("audit", "tokens", "sign_ins", "webhooks", "deliveries"):
-                shared = connection.execute(_SHARED_COLUMNS, {"table": table})  # the old one can have an older format
-                if columns := ", ".join(f'"{name}"' for (name,) in shared):
-                    connection.execute(f"INSERT INTO {table} ({columns}) SELECT {columns} FROM old.{table}")  # noqa: S608
-    except sqlite3.Error as error:
-        say(f"the old database's audit log, tokens, webhooks and invitations are lost: {error}")
 
 
 def _patiently(act: Callable[[], Rebuilt], say: Callable[[str], None]) -> Rebuilt:

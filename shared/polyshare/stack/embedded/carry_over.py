@@ -1,0 +1,53 @@
+"""Copies the tables that the journal lacks from an old database into a rebuilt one."""
+
+from __future__ import annotations
+
+import logging
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+_TABLES = {
+    "audit": "the audit log",
+    "tokens": "the machine tokens",
+    "sign_ins": "the invitations and sessions",
+    "webhooks": "the webhooks",
+    "deliveries": "the undelivered events of webhooks",
+}
+_SHARED_COLUMNS = (
+    "SELECT name FROM pragma_table_info(:table, 'main') INTERSECT SELECT name FROM pragma_table_info(:table, 'old')"
+)
+_ONLY_REBUILT = """
+    SELECT at, organisation, subject, action, asset, detail FROM main.audit AS rebuilt
+    WHERE NOT EXISTS (SELECT 1 FROM old.audit WHERE asset = rebuilt.asset AND action = rebuilt.action)
+    ORDER BY at
+"""
+_APPEND = "INSERT INTO main.audit (at, organisation, subject, action, asset, detail) VALUES (?, ?, ?, ?, ?, ?)"
+_log = logging.getLogger("polyshare")
+
+
+def carry_over(old: Path, new: Path) -> None:
+    """Copy each table that can still be read, and warn of the others."""
+    for table, contents in _TABLES.items():
+        try:
+            with closing(sqlite3.connect(new)) as connection, connection:
+                connection.execute("ATTACH ? AS old", (str(old),))
+                _copy(connection, table)
+        except sqlite3.Error as error:
+            _log.warning("%s could not be recovered from the old database: %s", contents, error)
+
+
+def _copy(connection: sqlite3.Connection, table: str) -> None:
+    shared = connection.execute(_SHARED_COLUMNS, {"table": table})  # the old database can have an older format
+    columns = ", ".join(f'"{name}"' for (name,) in shared)
+    if not columns:
+        return
+    copy = f"INSERT INTO main.{table} ({columns}) SELECT {columns} FROM old.{table}"  # noqa: S608
+    if table != "audit":
+        connection.execute(copy)
+        return
+    # A rebuild notes each change of visibility, without its author. The original entries replace these notes.
+    only_rebuilt = connection.execute(_ONLY_REBUILT).fetchall()
+    connection.execute("DELETE FROM main.audit")
+    connection.execute(copy)
+    connection.executemany(_APPEND, only_rebuilt)
