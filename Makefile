@@ -63,9 +63,10 @@ lint: setup-dev  ## style, types, and the layers of imports
 MANUAL := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs examples infra tests/support/skips.py tests/platform/conftest.py \
   shared/polyshare/verify/javascript/verify.html shared/polyshare/translation/certificate.schema.json
 
-docs: .make/zensical  ## build the manual as a site with search in .make/site, and check its links
+docs: .make/zensical .make/node  ## build the manual as a site with search in .make/site, and check its links
 	@rm -rf .make/manual && mkdir .make/manual
 	@git ls-files -z --cached --others --exclude-standard $(MANUAL) | xargs -0 cp --parents -t .make/manual
+	@cp node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js .make/manual
 	.make/zensical/bin/zensical build --strict --clean
 	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory .make/site 8001"
 

@@ -6,6 +6,7 @@ site_dir: .make/site
 theme:
   font: false
   features: [navigation.tabs, navigation.footer, content.code.copy, search.highlight]
+extra_javascript: [mermaid.tiny.js]  # draws the diagrams; the theme would otherwise load an unpinned copy from a CDN
 markdown_extensions:
   - toc:
       permalink: true
