@@ -47,7 +47,7 @@ def _sqlite(url: sa.URL) -> sa.Engine:
 
 
 class _ReusablePlans(SQLiteCompiler):
-    """Writes `LIMIT +?`. With a bare `LIMIT ?`, newer versions of SQLite plan the statement again for each run."""
+    """Writes `LIMIT +?`. With a bare `LIMIT ?`, newer versions of SQLite plan our long statements for each run."""
 
     def limit_clause(self, select: sa.Select[Any], **options: Any) -> str:
         clause: str = super().limit_clause(select, **options)  # type: ignore[no-untyped-call]
