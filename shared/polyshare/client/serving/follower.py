@@ -74,8 +74,7 @@ class Follower(Generic[_T]):
         """The prepared version. Raises Unavailable with the reason if none may be used."""
         active = self._active
         if active is None:
-            reason = self._recall or self._failures.get(_FOLLOW) or "it is being downloaded"
-            raise Unavailable(f"{self._ref} is not available: {reason}")
+            raise Unavailable(f"{self._ref} is not available: {self._why_unavailable()}")
         if self._registry.policy.is_too_old(active.copy.proven_at):
             age = f"from {minute(active.copy.proven_at)}, is too old for --max-age {self._registry.policy.max_age}s"
             raise Unavailable(f"{active.copy.version} may be revoked: its newest proof, {age}")
@@ -107,6 +106,12 @@ class Follower(Generic[_T]):
         if self._active is not before:
             self._attempt(_ANNOUNCE, self._announce)
             self._attempt("delete old copies", lambda: self._shelf.tidy(one.id for one in self._kept))
+
+    def _why_unavailable(self) -> str:
+        recall, failure = self._recall, self._failures.get(_FOLLOW)
+        if recall and failure and not isinstance(failure, Revoked):
+            return f"{recall}; can't {_FOLLOW}: {failure}"
+        return str(recall or failure or "it is being downloaded")
 
     def _is_downloading(self) -> bool:
         return self._download is not None and _FOLLOW not in self._failures

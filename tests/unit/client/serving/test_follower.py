@@ -55,6 +55,19 @@ def test_it_follows_moves_and_rollbacks_and_keeps_two_copies(late):
     assert {path.name for path in late.home.glob("copies/*/")} == {late.versions[1].id, late.versions[3].id}
 
 
+def test_rollback_that_fails_after_a_recall_gives_both_reasons(late):
+    def prepare(copy):
+        if copy.version == "acme/late@2":
+            raise Invalid("it does not load")
+        return copy.version
+
+    follower = follower_of(late, prepare=prepare)
+    follower.poll()
+    late.revoke(1)
+    late.move(2)
+    assert polled(follower).endswith("is revoked: backdoor; can't get the current version: it does not load")
+
+
 def test_version_that_fails_to_load_is_skipped(late):
     tried = []
 
