@@ -23,7 +23,7 @@ from polyshare.domain.manifest import Entry, Manifest, check_path
 from polyshare.errors import Invalid
 
 MOST_FILES = 10_000
-DEEPEST = 16  # folders
+DEEPEST = 15  # levels of subfolders
 UNMOUNTED = "/outputs"  # stands for the path in the sandbox of a folder that has none
 _BATCH = 64  # files open at once
 _MOST_HOPS = 40  # from link to link, as in Linux
@@ -69,7 +69,7 @@ def survey(
     `inside` is the folder's path in the sandbox, to which absolute links refer.
     """
     walk = _Walk(most_files)
-    walk.enter(str(folder), None, "", prefix, 1)
+    walk.enter(str(folder), None, "", prefix, 0)
     found = Survey(problems=walk.problems)
     regular = _without_foreign_hard_links(walk, found)
     room = most_bytes

@@ -186,7 +186,7 @@ class Steps:
     def _contract(self, record: Record) -> bool:
         document, pinned = self.document, self.pinned
         if pinned is None:
-            detail = "your profile pins no ledger: pin the one you trust with polyshare login"
+            detail = "your profile pins no ledger: pin the one you trust with polyshare trust pin"
             self.add("contract", Outcome.OPEN, detail)
             return False
         if bytes.fromhex(document.chain.registry[2:]) != pinned.registry or document.chain.chain_id != pinned.chain_id:

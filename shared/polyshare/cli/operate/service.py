@@ -25,14 +25,14 @@ def service() -> None:
 @json_option
 def install(data: str | None, port: int | None, address: Address | None, only_print: bool, as_json: bool) -> None:
     """Start the registry now and at every boot. Installed by root, it gets its own user and /var/lib/polyshare."""
-    from polyshare.stack.embedded.service import Service, default_data
+    from polyshare.stack.embedded.service import Service, default_data, log_command
 
     wanted = Service(default_data(data), port, address)
     path = None if only_print else wanted.install()
     if as_json:
         echo_json({"unit": wanted.unit(), "path": None if path is None else str(path)})
     elif path is not None:
-        echo(f"{path} is installed; its log: journalctl -u polyshare")
+        echo(f"{path} is installed; its log: {log_command()}")
     else:
         for line in wanted.unit().splitlines():
             echo(line)

@@ -232,6 +232,8 @@ def _database(layout: Layout) -> Iterator[Finding]:
         yield Finding("database", True, "not created yet")
         return
     mend = f"rebuild it: polyshare down, then polyshare rebuild --data {layout.data}"
+    if is_own:
+        mend = "check that PostgreSQL runs; if its data are lost, rebuild the database: see docs/operate.md"
     embedded = f"sqlite:///file:{layout.database}?mode=ro&uri=true"
     engine = make_engine(settings["database"] if is_own else embedded, pool=1)
     try:

@@ -103,6 +103,11 @@ def default_data(data: str | None) -> Layout:
     return Layout(Path("/var/lib/polyshare")) if data is None and _is_root() else Layout.find(data)
 
 
+def log_command() -> str:
+    """The command that shows the service's log."""
+    return "journalctl -u polyshare" if _is_root() else "journalctl --user -u polyshare"
+
+
 def _make_user(data: Path) -> None:
     """The user of the service, who must be able to run this installation."""
     try:
