@@ -64,12 +64,14 @@ def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> d
     from polyshare.data import columns, layout
     from polyshare.data.files.sources import Source, is_clutter
     from polyshare.data.report import Refused, Report
+    from polyshare.inference.evaluation.rows import SPLITS
 
     document = client.checked_document(dataset)
     files = [Source(file.path, Path()) for file in client.files(document) if not is_clutter(file.path)]
     try:
         splits = layout.tables(files, Report())
-        first = min(splits.get("test") or splits.get("train") or (), key=layout.rank, default=None)
+        scored = next((splits[name] for name in SPLITS if splits.get(name)), [])
+        first = min(scored, key=layout.rank, default=None)
         if first is None:
             raise Invalid(f"{dataset} has no table, so it has no columns to show")
         with tempfile.TemporaryDirectory(prefix="polyshare-columns-") as folder:
