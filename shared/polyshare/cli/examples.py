@@ -53,8 +53,8 @@ leaderboard acme/march --sort f1
 fetch acme/parcels
 fetch acme/late@production --onnx -o late
 verify late
-verify model.onnx --proof late.proof --offline
-prove acme/late@4 -o late.proof
+verify parcels --proof parcels.proof --offline
+prove acme/parcels -o parcels.proof
 export acme/late@4 --as cyclonedx -o late.cdx.json
 reproduce acme/late@4
 disclose acme/parcels --field licence -o licence.json

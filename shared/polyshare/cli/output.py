@@ -20,12 +20,13 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from polyshare.domain.scores import show_score
-from polyshare.errors import printable
+from polyshare.errors import NotFound, printable
 
 if TYPE_CHECKING:
     from rich.progress import Progress as RichProgress
     from rich.progress import TaskID
 
+    from polyshare.api import AssetDocument, Registered, Status
     from polyshare.client import Client
 
 _ESCAPE = os.urandom(8).hex()  # replaces the escape character in our own styles; untrusted text can't contain it
@@ -202,6 +203,21 @@ def show_value(value: object) -> str:
 
 def when(at: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
+
+
+def reference(asset: AssetDocument | Registered | Status) -> str:
+    """The REF of exactly this asset, for a suggested command: `org/name@version`, or else its UUID."""
+    if asset.name and asset.version:
+        return f"{asset.organisation}/{asset.name}@{asset.version}"
+    return asset.id
+
+
+def look_up_reference(client: Client, asset_id: str) -> str:
+    """As `reference`, if only the UUID is known."""
+    try:
+        return reference(client.status(asset_id))
+    except NotFound:  # an admin can govern a private asset without read access
+        return asset_id
 
 
 def label(organisation: str | None, name: str | None, version: int | None, otherwise: str) -> str:

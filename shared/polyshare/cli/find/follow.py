@@ -14,7 +14,7 @@ from polyshare.api import AssetDocument, Status
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report, print_title, verdict
 from polyshare.cli.find.stages import describe_stage
-from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
+from polyshare.cli.output import Output, echo, fields, following, label, reference, style, warn, when, with_json
 from polyshare.domain.assets import COMPLETE
 from polyshare.errors import printable
 
@@ -140,9 +140,9 @@ def _print_outcome(found: Status, *, is_announced: bool = False) -> None:
 
 def _print_withdrawal(found: Status) -> None:
     if found.revoked:
-        echo(style("REVOKED", fg="red", bold=True) + f": polyshare show {found.id}")
+        echo(style("REVOKED", fg="red", bold=True) + f": polyshare show {reference(found)}")
     elif found.sources_revoked:
-        echo(style("made from a REVOKED asset", fg="red", bold=True) + f": polyshare lineage {found.id}")
+        echo(style("made from a REVOKED asset", fg="red", bold=True) + f": polyshare lineage {reference(found)}")
     if found.erased:
         progress = "complete" if found.erasure_complete else "not complete yet"
         echo(f"its files were erased; the erasure is {progress}")
@@ -163,12 +163,12 @@ def _print_job(found: Status) -> None:
 
 def _suggest_next_command(found: Status) -> None:
     if not found.finished:
-        following(f"polyshare status {found.id} --follow")
+        following(f"polyshare status {reference(found)} --follow")
     elif found.report and found.state == "failed":
-        following(f"polyshare fetch {found.id} --part report")
+        following(f"polyshare fetch {reference(found)} --part report")
     elif found.state in COMPLETE and not found.erased:
         command = "show" if found.state in ("trained", "evaluated") else "fetch"
-        following(f"polyshare {command} {label(found.organisation, found.name, found.version, found.id)}")
+        following(f"polyshare {command} {reference(found)}")
 
 
 def _code(found: Status) -> int:

@@ -12,7 +12,19 @@ import click
 
 from polyshare.api import InboxCredentials, Registered
 from polyshare.cli.find.follow import follow_asset
-from polyshare.cli.output import Output, echo, echo_json, fields, following, heading, label, style, when, with_json
+from polyshare.cli.output import (
+    Output,
+    echo,
+    echo_json,
+    fields,
+    following,
+    heading,
+    label,
+    reference,
+    style,
+    when,
+    with_json,
+)
 from polyshare.cli.register.trial import answer_trial
 from polyshare.cli.units import duration, size
 from polyshare.domain.assets import Visibility
@@ -115,10 +127,8 @@ def add_dataset(
             progress=out.progress,
             **selection,
         )
-    shown = label(registered.organisation, registered.name, registered.version, registered.id)
-    out.answer(
-        registered, lambda: print_registered(registered, f"polyshare model add --dataset {shown} --image uv:sklearn")
-    )
+    train = f"polyshare model add --dataset {reference(registered)} --image uv:sklearn --name NAME --follow"
+    out.answer(registered, lambda: print_registered(registered, train))
 
 
 @click.group()
@@ -242,7 +252,7 @@ def add_model(
             if not out.as_json:
                 print_registered(registered)
             return follow_asset(out, client, registered.id, is_announced=True)
-    out.answer(registered, lambda: print_registered(registered, f"polyshare status {registered.id} --follow"))
+    out.answer(registered, lambda: print_registered(registered, f"polyshare status {reference(registered)} --follow"))
     return None
 
 
@@ -296,11 +306,11 @@ def import_model(
             versions = []
             for one in import_versions(client, str(path), **options):
                 versions.append(one)
-                out.note(f"registered {label(one.organisation, one.name, one.version, one.id)}")
+                out.note(f"registered {reference(one)}")
             out.answer(versions, lambda: echo(f"{len(versions)} versions imported"))
             return
         registered = client.import_model(path, all_formats=all_formats, **options)
-    out.answer(registered, lambda: print_registered(registered, f"polyshare show {registered.id}"))
+    out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference(registered)}"))
 
 
 @click.group()
@@ -339,7 +349,7 @@ def _parameter(text: str) -> Scalar:
 
 
 def print_registered(registered: Registered, then: str | None = None) -> None:
-    name = label(registered.organisation, registered.name, registered.version, registered.organisation)
+    name = label(registered.organisation, registered.name, registered.version, "without a name")
     echo(f"{style('registered', fg='green', bold=True)} {registered.kind.replace('_', ' ')} {name}")
     contract = registered.address
     if not registered.anchored:

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from polyshare.api import Aliases, AliasMove
 from polyshare.cli.options import reading_parameters
-from polyshare.cli.output import Output, cut, echo, table, when, with_json
+from polyshare.cli.output import Output, cut, echo, table, warn, when, with_json
 from polyshare.domain.scores import METRICS
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
 
 
 @click.group()
@@ -52,7 +56,9 @@ def list_(out: Output, ref: str) -> None:
     """Show the history of all aliases of an asset's name."""
     with out.client() as client:
         found = client.aliases(ref)
-    out.answer(found, lambda: _print(found))
+        out.answer(found, lambda: _print(found))
+        if not out.as_json:
+            _warn_of_recalls(client, found.moves)
 
 
 @alias.command(epilog="Example: polyshare alias require acme/late@production --dataset acme/march --where 'f1>=0.9'")
@@ -89,8 +95,24 @@ def unrequire(out: Output, ref: str, dataset: str | None) -> None:
 
 def current_aliases(moves: Sequence[AliasMove], asset: str) -> list[str]:
     """An asset's current aliases. `moves` are newest first."""
+    return sorted(move.alias for move in _current(moves) if move.asset == asset)
+
+
+def _current(moves: Sequence[AliasMove]) -> list[AliasMove]:
     newest = {move.alias: move for move in reversed(moves)}
-    return sorted(alias for alias, move in newest.items() if move.asset == asset and not move.removed)
+    return [move for move in newest.values() if not move.removed]
+
+
+def _warn_of_recalls(client: Client, moves: Sequence[AliasMove]) -> None:
+    for move in _current(moves):
+        status = client.status(move.asset)
+        target = f"{move.alias} points to version {move.version}"
+        if status.revoked:
+            warn(f"{target}, which is REVOKED")
+        elif status.erased:
+            warn(f"{target}, which was erased")
+        elif status.sources_revoked:
+            warn(f"{target}, which was made from a REVOKED asset")
 
 
 def _print(found: Aliases) -> None:
@@ -98,7 +120,7 @@ def _print(found: Aliases) -> None:
     rows = []
     for move in found.moves:
         if not move.removed:
-            until = when(ends[move.alias]) if move.alias in ends else "now"
+            until = when(ends[move.alias]) if move.alias in ends else "(current)"
             rows.append((move.alias, move.version, when(move.at), until, move.by))
         ends[move.alias] = move.at
     if rows:

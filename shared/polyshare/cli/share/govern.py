@@ -5,14 +5,29 @@ from __future__ import annotations
 import re
 import time
 from datetime import datetime
+from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.api import LEAST_ROWS, EvaluationGrant, Grant, Grants
+from polyshare.api import LEAST_ROWS, Audited, EvaluationGrant, Grant, Grants
 from polyshare.cli.options import reading_parameters
-from polyshare.cli.output import Output, echo, fields, following, next_page, style, table, when, with_json
+from polyshare.cli.output import (
+    Output,
+    echo,
+    fields,
+    following,
+    look_up_reference,
+    next_page,
+    style,
+    table,
+    when,
+    with_json,
+)
 from polyshare.cli.units import read_seconds
 from polyshare.domain.assets import Visibility
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
 
 
 @click.command()
@@ -73,6 +88,7 @@ def unshare(out: Output, ref: str, organisation: str) -> None:
     """End another organisation's access to an asset. Copies that it has fetched remain."""
     with out.client() as client:
         found = client.unshare(ref, organisation)
+    out.note(f"{ref} is no longer shared with {organisation}")
     out.answer(found, lambda: _print(found))
 
 
@@ -106,17 +122,26 @@ def audit(out: Output, organisation: str | None, asset: str | None, cursor: str 
     """Show the audit log of an organisation, newest first."""
     with out.client() as client:
         found = client.audit(organisation=organisation, asset=asset, cursor=cursor)
+        out.answer(found, lambda: _print_audit(client, found.entries))
+    if found.cursor and not out.as_json:
+        next_page("audit", organisation=organisation, asset=asset, cursor=found.cursor)
 
-    def print_text() -> None:
-        rows = [
-            (when(e.at), e.subject, e.action, e.asset or "", " ".join(f"{k}={v}" for k, v in (e.detail or {}).items()))
-            for e in found.entries
-        ]
-        table(["TIME", "WHO", "WHAT", "ASSET", ""], rows)
-        if found.cursor:
-            next_page("audit", organisation=organisation, asset=asset, cursor=found.cursor)
 
-    out.answer(found, print_text)
+def _print_audit(client: Client, entries: list[Audited]) -> None:
+    ids = {entry.asset for entry in entries if entry.asset}
+    names = {one: look_up_reference(client, one) for one in ids}
+    rows = []
+    for entry in entries:
+        asset = names[entry.asset] if entry.asset else ""
+        rows.append((when(entry.at), entry.subject, entry.action, asset, _details(entry)))
+    table(["TIME", "WHO", "WHAT", "ASSET", "DETAILS"], rows)
+
+
+def _details(entry: Audited) -> str:
+    details = dict(entry.detail or {})
+    if "expires" in details:
+        details["expires"] = _expiry(details["expires"])
+    return " ".join(f"{name}={value}" for name, value in details.items())
 
 
 def _print(found: Grants) -> None:
@@ -134,8 +159,11 @@ def _print(found: Grants) -> None:
 
 
 def _row(grant: Grant) -> tuple[str, ...]:
-    until = when(grant.expires) if grant.expires is not None else "never"
-    return grant.organisation, grant.by, when(grant.at), until
+    return grant.organisation, grant.by, when(grant.at), _expiry(grant.expires)
+
+
+def _expiry(expires: float | None) -> str:
+    return "never" if expires is None else when(expires)
 
 
 def _print_terms(grant: EvaluationGrant) -> None:

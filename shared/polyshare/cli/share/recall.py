@@ -2,10 +2,24 @@
 
 from __future__ import annotations
 
+import shlex
+
 import click
 
 from polyshare.api import Descendant, Governed
-from polyshare.cli.output import Output, echo, fields, following, label, style, table, with_json
+from polyshare.cli.output import (
+    Output,
+    echo,
+    fields,
+    following,
+    label,
+    look_up_reference,
+    reference,
+    style,
+    table,
+    warn,
+    with_json,
+)
 from polyshare.errors import Conflict, printable
 
 _DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affected.")
@@ -26,15 +40,21 @@ def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run
         raise click.UsageError("Missing option '--reason'.")
     with out.client() as client:
         found = client.revoke(ref, reason, descendants=descendants)
+        out.answer(found, lambda: _print_revoked(found, look_up_reference(client, found.id), reason))
 
-    def print_text() -> None:
-        echo(f"{style('revoked', fg='red', bold=True)} {ref}: {reason}")
-        _print(found)
-        if any(one.governable and not one.revoked for one in found.descendants):
-            echo("to also revoke what was made from it, repeat the command with --descendants")
-        following(f"polyshare show {found.id}")
 
-    out.answer(found, print_text)
+def _print_revoked(found: Governed, version: str, reason: str) -> None:
+    """The advice must give the exact version: after a rollback, an alias points to a good one."""
+    echo(f"{style('revoked', fg='red', bold=True)} {version}: {reason}")
+    _print(found)
+    if any(one.governable and not one.revoked for one in found.descendants):
+        command = shlex.join(["polyshare", "revoke", version, "--reason", reason, "--descendants"])
+        echo(f"to also revoke what was made from it, run {command}")
+    if found.aliases:
+        warn("servers refuse the recalled versions; point each alias at a good version")
+    for one in found.aliases:
+        name, _, alias = one.partition("@")
+        following(f"polyshare alias set {name}@VERSION {alias}")
 
 
 @click.command()
@@ -50,7 +70,7 @@ def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
     with out.client() as client:
         if yes is None:
             asset = client.status(ref)
-            what = printable(ref)
+            what = printable(reference(asset))
             if asset.translation:
                 what += " and its translations"
             try:
@@ -70,7 +90,7 @@ def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
 def _dry_run(out: Output, ref: str) -> None:
     with out.client() as client:
         found = client.impact(ref)
-    out.note(f"dry run: {printable(ref)} was not changed")
+        out.note(f"dry run: {look_up_reference(client, found.id)} was not changed")
     out.answer(found, lambda: _print(found))
 
 
@@ -82,11 +102,12 @@ def _print(found: Governed) -> None:
     if rows:
         table(["MADE FROM IT", "KIND", "ID", "STANDING"], rows)
     readers = [*found.fetched_by, *(f"user {one}" for one in found.fetched_by_users)]
+    counted = "includes reads of descendants, but not of public assets"
     fields(
         [
             ("descendants", f"{len(rows) + found.unlisted}" + f" ({found.unlisted} not shown)" * bool(found.unlisted)),
             ("aliases", ", ".join(found.aliases) or "none"),
-            ("fetched by", f"{', '.join(readers) or 'nobody'} (reads of public assets are not recorded)"),
+            ("fetched by", f"{', '.join(readers) or 'nobody'} ({counted})"),
         ]
     )
 

@@ -78,7 +78,7 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
     else:
         echo("  you are logged in to another registry; to use this one:")
         echo(f"    export POLYSHARE_CONFIG={running.profile}")
-    echo("  first step:    polyshare dataset add FOLDER --name NAME")
+    echo("  add data:      polyshare dataset add FOLDER --name NAME")
     echo("  in a browser:  polyshare web")
     echo("  another user:  polyshare invite NAME" + option)
     echo(f"  stop it:       {'polyshare down' + option if detached else 'Ctrl-C'}")

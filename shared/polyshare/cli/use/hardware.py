@@ -107,7 +107,7 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
 )
 @click.option("--keep", multiple=True, metavar="COLUMNS", help="Copy these columns of the input, such as id,name.")
 @click.option("--nodes", is_flag=True, help="Show where the nodes ran, and the device.")
-@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
+@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model from the registry.")
 @with_json
 @_on_hardware
 def run(
@@ -243,7 +243,7 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
         yield Path(model)
         return
     if Path(model, DOCUMENT).is_file():
-        yield _fetched_translation(Path(model))
+        yield _fetched_translation(out, Path(model))
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
@@ -254,16 +254,22 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
             _require_verified_translation(client.verify(folder), model, _ONLY_TRANSLATIONS.format(no_sandbox))
         if not allow_revoked:
             (fetched.document or document).refuse_revoked(model, "use another version, or --allow-revoked")
-        if fetched.revoked_sources:
-            out.note(f"warning: {model} was made from a revoked source: {', '.join(fetched.revoked_sources)}")
+        _warn_of_sources(out, model, fetched.revoked_sources)
         yield Path(folder) / _onnx_files(document)[0]
 
 
-def _fetched_translation(folder: Path) -> Path:
+def _fetched_translation(out: Output, folder: Path) -> Path:
     """The ONNX file in a folder from `fetch --onnx`, which is verified without a network."""
     from polyshare.client.serving.copies import Policy, required, verified
 
-    return verified(folder, required(pinned()), Policy(allow_revoked=True)).onnx()
+    copy = verified(folder, required(pinned()), Policy(allow_revoked=True))
+    _warn_of_sources(out, copy.version, copy.revoked_sources)
+    return copy.onnx()
+
+
+def _warn_of_sources(out: Output, model: str, revoked: tuple[str, ...]) -> None:
+    if revoked:
+        out.note(f"warning: {model} was made from a revoked source: {', '.join(revoked)}")
 
 
 def _require_verified_translation(report: Report, model: str, rule: str) -> None:
@@ -320,7 +326,7 @@ def _print_conformance(found: Conformance) -> None:
     echo(f"{style_} on {found.machine['provider']}")
     for reason in found.reasons:
         echo(f"  {reason}")
-    which = "same as the certificate" if found.as_certified else "not the same as the certificate"
+    which = "from the certificate's test" if found.as_certified else "not those of the certificate's test"
     fields(
         [
             ("device", found.machine["device"]),
@@ -331,7 +337,7 @@ def _print_conformance(found: Conformance) -> None:
         ]
     )
     table(
-        ["OUTPUT", "ROWS", "OUTSIDE", "LABELS DIFFER", "LARGEST ABSOLUTE", "LARGEST RELATIVE", "ULP"],
+        ["OUTPUT", "JUDGED ROWS", "OUTSIDE", "LABELS DIFFER", "LARGEST ABSOLUTE", "LARGEST RELATIVE", "ULP"],
         [
             (
                 one.name,

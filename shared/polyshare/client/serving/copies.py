@@ -61,6 +61,7 @@ class Copy:
     version: str  # such as acme/late@4, or the id of a model without a name
     contract: str
     proven_at: int  # the last time at which it is proven not to be revoked, in Unix seconds
+    revoked_sources: tuple[str, ...] = ()  # only if the policy allows them
 
     @property
     def translation(self) -> str | None:
@@ -170,7 +171,7 @@ def _copy(folder: Path, report: Report, policy: Policy) -> Copy:
     policy.refuse_revoked(version, report)
     if report.verdict != "verified" or report.time is None:
         raise Undecided(f"{version} is not verified: {_reason(report, Outcome.OPEN)}")
-    return Copy(folder, document, version, contract, report.time)
+    return Copy(folder, document, version, contract, report.time, report.revoked_sources)
 
 
 def _reason(report: Report, outcome: Outcome) -> str:

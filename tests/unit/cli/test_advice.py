@@ -1,0 +1,64 @@
+"""Commands name the exact version, warn of recalls, and suggest commands that are safe to run later."""
+
+import shlex
+import sys
+
+import pytest
+
+from polyshare.cli import main
+from tests.support.parcels import HEADER, parcels, text
+from tests.support.served_model import REF
+
+
+@pytest.fixture
+def polyshare(late, capsys, monkeypatch):
+    monkeypatch.chdir(late.home)
+
+    def run(command):
+        assert main(shlex.split(command)) == 0, capsys.readouterr().err
+        return capsys.readouterr().out
+
+    return run
+
+
+def test_advice_of_revoke_spares_the_version_of_a_rollback(late, polyshare):
+    polyshare("alias set acme/parcels@1 current")
+    assert "dry run: acme/parcels@1 " in polyshare("revoke acme/parcels@current --dry-run")
+    said = polyshare("revoke acme/parcels@current --reason 'wrong labels'")
+    assert "polyshare alias set acme/late@VERSION production" in said
+    late.world.dataset({"good.csv": b"1,2\n"}, name="parcels")
+    polyshare("alias set acme/parcels@2 current")
+
+    polyshare(said.partition("run polyshare ")[2].splitlines()[0])
+    assert "REVOKED: polyshare show acme/late@1" in polyshare("status acme/late@1")
+    assert "REVOKED" not in polyshare("status acme/parcels@2")
+
+
+def test_alias_list_warns_until_the_alias_leaves_a_recalled_version(late, polyshare):
+    late.revoke(1)
+    assert "production points to version 1, which is REVOKED" in polyshare("alias list acme/late")
+    late.move(2)
+    assert "warning" not in polyshare("alias list acme/late")
+    polyshare("revoke acme/parcels@1 --reason poisoned")
+    assert "version 2, which was made from a REVOKED asset" in polyshare("alias list acme/late")
+
+
+def test_audit_shows_names_and_dates(polyshare):
+    polyshare("share acme/late@1 partner --until 2090-01-31")
+    newest = polyshare("audit --asset acme/late@1").splitlines()[1]
+    assert newest.endswith("acme/late@1  with=partner expires=2090-01-31 00:00:00")
+
+
+def test_run_warns_of_a_revoked_source_in_a_fetched_folder(late, polyshare, monkeypatch):
+    late.govern("revoke", "acme/parcels@1", {"reason": "poisoned"})
+    polyshare(f"fetch {REF} --onnx -o folder")
+    (late.home / "rows.csv").write_text(text(parcels(2), HEADER))
+    monkeypatch.setattr(sys, "platform", "darwin")  # so it needs no sandbox
+    assert "made from a revoked source: dataset acme/parcels@1" in polyshare("run folder --input rows.csv")
+
+
+def test_partner_sees_the_columns_of_the_split_that_is_scored(late, polyshare):
+    files = {"train/a.csv": b"patient,dose,effect\n1,2,3\n", "validation/a.csv": b"dose,effect\n2,3\n"}
+    late.world.dataset(files, name="trial")
+    late.world.settle()
+    assert "partner sees the columns dose " in polyshare("share acme/trial@1 partner --evaluate-only 1 --show-columns")
