@@ -34,6 +34,7 @@ VARIABLES = {
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
     "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",
     "POLYSHARE_DEBUG": "if set, commands show the traceback of an unexpected error",
+    "XDG_CACHE_HOME": "the client keeps its cache of models below it; default: `~/.cache`",
     "XDG_STATE_HOME": "the client keeps unfinished uploads, ledger checkpoints and served models below it; "
     "default: `~/.local/state`",
     "HTTP_PROXY, HTTPS_PROXY, NO_PROXY": "the client's proxy. "
