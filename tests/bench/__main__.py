@@ -6,7 +6,6 @@ Exits with 1 when a goal is missed. A goal limits the ratio of ours to the peer'
 from __future__ import annotations
 
 import argparse
-import importlib
 import operator
 import os
 import platform
@@ -14,7 +13,7 @@ import sys
 import time
 from importlib.metadata import version
 
-from tests.bench.measure import Row
+from tests.bench.measure import Row, run_alone
 
 BENCHES = (
     "hashing",
@@ -56,7 +55,7 @@ def main() -> None:
         for name in chosen.names or BENCHES:
             started = time.monotonic()
             print(f"{name} …", file=sys.stderr, flush=True)
-            rows += importlib.import_module(f"tests.bench.{name}").run()
+            rows += run_alone(name)
             print(f"{name}: {time.monotonic() - started:.0f} s", file=sys.stderr, flush=True)
     finally:  # also print the results from before a failure
         verdicts = [verdict(row) for row in rows]

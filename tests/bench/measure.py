@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import importlib
 import json
+import multiprocessing
 import os
 import statistics
 import subprocess
 import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -28,6 +31,16 @@ class Cost:
     cpu: float
     output: str
     peak: int
+
+
+def run_alone(name: str) -> list[Row]:
+    """Run a benchmark in a new process, because Linux counts a parent's peak memory towards that of its children."""
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        return process.submit(_run, name).result()
+
+
+def _run(name: str) -> list[Row]:
+    return importlib.import_module(f"tests.bench.{name}").run()
 
 
 def cost(command: Sequence[str | Path], environ: Mapping[str, str] | None = None) -> Cost:

@@ -153,7 +153,7 @@ def test_fetch_edit_and_register_the_next_version(machine, client, tmp_path):
     with counting() as moved:
         client.fetch("local/cycle", theirs)
     assert read(theirs) == read(mine)
-    assert sum(moved.received) < 150_000, "of 1.5 MB"
+    assert 0 < sum(moved.received) < 150_000, "of 1.5 MB"
 
 
 def test_a_released_registry_and_its_folders_work(tmp_path):

@@ -1,25 +1,26 @@
 """Counts the bytes that a process's clients send and receive."""
 
 from contextlib import contextmanager
+from socket import socket
 from types import SimpleNamespace
 from unittest.mock import patch
-
-from httpcore._backends.sync import SyncStream
 
 
 @contextmanager
 def counting():
-    """All requests to the registry and its store, with their headers."""
+    """All plain HTTP requests to the registry and its store, with their headers, also on connections that are open."""
     moved = SimpleNamespace(sent=[], received=[])
-    read, write = SyncStream.read, SyncStream.write
+    receive, send = socket.recv, socket.send
 
-    def counted_read(self, *arguments, **options):
-        moved.received.append(len(data := read(self, *arguments, **options)))
+    def counted_receive(self, *arguments):
+        data = receive(self, *arguments)
+        moved.received.append(len(data))
         return data
 
-    def counted_write(self, buffer, *arguments, **options):
-        moved.sent.append(len(buffer))
-        write(self, buffer, *arguments, **options)
+    def counted_send(self, *arguments):
+        count = send(self, *arguments)
+        moved.sent.append(count)
+        return count
 
-    with patch.multiple(SyncStream, read=counted_read, write=counted_write):
+    with patch.multiple(socket, recv=counted_receive, send=counted_send):
         yield moved
