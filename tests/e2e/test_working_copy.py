@@ -221,3 +221,11 @@ def test_links_stay_below_a_proxys_prefix(machine, client):
     assert made["url"] == f"{url}/tools/hf/local/pushed"
     assert 'href="/tools/page/static/' in page
     assert '="/page/' not in page
+
+
+def test_a_fetched_folder_is_registered_without_downloading_its_list_again(client, tmp_path):
+    files = {f"{number}.txt": str(number) for number in range(3000)} | {"README.md": "---\nlicense: mit\n---\n"}
+    folder = client.fetch(client.add_dataset(write(tmp_path / "in", files), name="listed").id, tmp_path / "out").folder
+    with counting() as moved:
+        client.add_dataset(write(folder, {"README.md": "---\nlicense: isc\n---\n"}))
+    assert 0 < sum(moved.received) < (folder / "polyshare.files.gz").stat().st_size

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 from os import PathLike
+from pathlib import Path
 from typing import Any
 
 from polyshare import api
@@ -37,7 +38,7 @@ def add_dataset(
         edited = Edited.read(found)
         sources = folder.hash_sources(found, progress, edited.selection(selection), links=follow_links)
         owner, short = _name(connection, "dataset", path, edited, details, progress)
-        fields = _metadata(connection, edited.version_of(owner, short), sources, detected, details, progress)
+        fields = _metadata(connection, edited.version_of(owner, short), found, sources, detected, details, progress)
         if split is not None:
             sources = folder.split(sources, split)
         fields = signed("dataset", owner, short, fields, lambda: next_metadata.root(sources), details.sign)
@@ -76,7 +77,7 @@ def import_model(
         if not selection.exclude and (framework := framework_of(found)):  # otherwise the registry detects it
             detected["framework"] = framework
         fetched = edited.version_of(owner, short)
-        fields = _metadata(connection, fetched, sources, detected, details, progress)
+        fields = _metadata(connection, fetched, found, sources, detected, details, progress)
         if fetched and len(fetched.lineage) > 1 and not trained_on:
             progress.note(f"{next_metadata.label(fetched)} states its datasets, but this version has no --trained-on")
         fields = signed("imported_model", owner, short, fields, lambda: next_metadata.root(sources), details.sign)
@@ -120,6 +121,7 @@ def _name(
 def _metadata(
     connection: Connection,
     fetched: api.AssetDocument | None,
+    path: Path,
     sources: Sequence[Source],
     detected: Mapping[str, Any],
     details: Details,
@@ -129,7 +131,7 @@ def _metadata(
     card = next_metadata.card_in(sources)
     if card.problem:
         progress.note(card.problem)
-    inherited = next_metadata.inherited(connection, fetched, sources) if fetched else {}
+    inherited = next_metadata.inherited(connection, fetched, path, sources) if fetched else {}
     if kept := inheritance.without(inherited, [*detected, *details.metadata, *details.unset]):
         progress.note(f"metadata kept from the fetched version (--unset removes one): {', '.join(sorted(kept))}")
     fields = inheritance.without(inheritance.merged(inherited, detected), details.unset)

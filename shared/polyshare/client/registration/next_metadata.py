@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
+from pathlib import Path
 
 from polyshare.api import AssetDocument, Registered
 from polyshare.client import queries
 from polyshare.client.connection import Connection
+from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.reading import open_file
@@ -16,20 +18,24 @@ from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
 from polyshare.domain.inheritance import Fields
+from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import content_root
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.verify.document import content_of
 
 
-def inherited(connection: Connection, fetched: AssetDocument, sources: Sequence[Source]) -> dict[str, Scalar]:
+def inherited(
+    connection: Connection, fetched: AssetDocument, folder: Path, sources: Sequence[Source]
+) -> dict[str, Scalar]:
     """The fields that the files of a fetched folder keep when they become the next version."""
     base = _corrected(connection, fetched)
     if _root_of(base) == root(sources).hex():
         return inheritance.stated(fields_of(base))
     fields, card = inheritance.lasting(fields_of(base)), card_in(sources)
+    known_files = working_copy.files(folder, fetched) if base is fetched else ()
     with suppress(PolyshareError):
-        return inheritance.after_card_change(fields, card_of(connection, base), card)
+        return inheritance.after_card_change(fields, card_of(connection, base, known_files), card)
     return inheritance.without(fields, card.metadata({}))  # the registry no longer has the earlier card
 
 
@@ -83,9 +89,10 @@ def card_in(sources: Sequence[Source]) -> Card:
     return Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
 
 
-def card_of(connection: Connection, document: AssetDocument) -> Card:
-    """The card of a registered version; an empty one if it has none."""
-    listed = next((file for file in open_listing(connection.endpoint, document) if file.path in CARD_NAMES), None)
+def card_of(connection: Connection, document: AssetDocument, known_files: Sequence[Listed] = ()) -> Card:
+    """The card of a registered version; an empty one if it has none. `known_files` saves downloading their list."""
+    files = known_files or open_listing(connection.endpoint, document)
+    listed = next((file for file in files if file.path in CARD_NAMES), None)
     if listed is None:
         return Card("")
     with open_file(connection, document, listed) as file:
