@@ -9,7 +9,7 @@ import pytest
 from polyshare.cli import main, polyshare
 from polyshare.cli.examples import _EXAMPLES, examples_of
 
-FILES = ("parcels.csv", "model.onnx", "late.proof", "trust.json", "alice.pub", "owner.key")
+FILES = ("parcels.csv", "model.onnx", "parcels.proof", "trust.json", "alice.pub", "owner.key")
 ACCOUNT = "0x" + "11" * 20
 FOLDERS = ("photos", "late", "backups")
 
