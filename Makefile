@@ -5,6 +5,8 @@ export PATH := $(CURDIR)/$(BIN):$(CURDIR)/node_modules/.bin:$(PATH)
 # uv and Node trust the machine's certificates, as pip does, not only their own lists.
 export UV_SYSTEM_CERTS ?= 1
 export NODE_USE_SYSTEM_CA ?= 1
+# Benchmarks and earlier releases import ONNX Runtime too, which otherwise reports usage to its maker.
+export ORT_DISABLE_TELEMETRY ?= 1
 NPM := SSL_CERT_DIR=$${SSL_CERT_DIR:-/etc/ssl/certs} npm
 # Some images turn the cache of compiled modules off. Every command would then take twice as long to start.
 unexport PYTHONDONTWRITEBYTECODE

@@ -3,10 +3,13 @@
 python classify.py MODEL.onnx DIGIT.csv
 """
 
+import os
 import sys
 from pathlib import Path
 
 import numpy as np
+
+os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")  # before the import, or ONNX Runtime reports usage to its maker
 import onnxruntime
 
 SHADES = " .:-=+*#%@"

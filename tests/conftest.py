@@ -30,6 +30,7 @@ from tests.support.skips import pytest_make_collect_report, pytest_runtest_maker
 sys.setrecursionlimit(1000)
 
 os.environ["PATH"] = f"{BIN}{os.pathsep}{os.environ['PATH']}"  # as in the Makefile
+os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")  # likewise
 
 # A script's background jobs ignore SIGINT, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -6,6 +6,7 @@ Writes latency.json: the median in milliseconds over the rows, after a warm-up.
 
 import argparse
 import json
+import os
 import statistics
 import time
 from collections.abc import Callable
@@ -52,6 +53,7 @@ def torch(folder: Path) -> Answer:
 
 
 def onnx(folder: Path) -> Answer:
+    os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
     import onnxruntime
 
     options = onnxruntime.SessionOptions()

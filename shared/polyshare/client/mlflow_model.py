@@ -8,11 +8,10 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-import onnxruntime
 import pandas as pd
 
 from polyshare.errors import Invalid
-from polyshare.inference import Predictor, Refused
+from polyshare.inference import Predictor, Refused, session
 from polyshare.translation import certificate
 
 _CUDA = "CUDAExecutionProvider"
@@ -48,7 +47,7 @@ _load_pyfunc = OnnxModel  # MLflow calls it with the path
 
 def _open(path: Path, rules: Mapping[str, Any]) -> Predictor:
     """MLflow has no option for the provider, so a GPU is used if there is one."""
-    if _CUDA in onnxruntime.get_available_providers():
+    if _CUDA in session.providers():
         try:
             return Predictor(path, rules, provider=_CUDA, allow_cpu=True)
         except Refused as error:

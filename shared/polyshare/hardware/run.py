@@ -14,7 +14,7 @@ import msgspec
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.hardware.providers import Target
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import PROGRAMS, Mount, Prepared, Run, ignore_log
+from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run, ignore_log
 from polyshare.translation import certificate, untrusted_files
 from polyshare.translation.recognition.pretrained import PROCESSOR
 from polyshare.translation.runs import DATA, MAX_ARRAYS, MAX_JSON
@@ -194,7 +194,7 @@ class Workbench:
         """The programs see the devices that `target` needs."""
         self._prepared, self._limits = prepared, limits
         self._devices, self._more = (target.devices, target.mounts) if target else ((), ())
-        self._environ = target.environ if target else {}
+        self._environ = NO_TELEMETRY | (target.environ if target else {})
         self._temporary = tempfile.TemporaryDirectory(prefix="polyshare-run-")
         self._work = Path(self._temporary.name)
         self._mounts: list[Mount] = []

@@ -7,6 +7,7 @@ The gate's environments get a copy of this package, so it imports nothing from p
 """
 
 import importlib
+import os
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -14,6 +15,9 @@ if TYPE_CHECKING:
     from polyshare.inference.answers import Answers
     from polyshare.inference.predictor import Predictor
     from polyshare.inference.tensors import Tensor
+
+# ONNX Runtime reads this when it is imported. Otherwise, it stores a device identifier and reports usage to its maker.
+os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
 
 __all__ = ["Answers", "Predictor", "Refused", "Tensor"]
 _MODULES = {

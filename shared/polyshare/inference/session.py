@@ -45,7 +45,7 @@ class Session:
 
     def __init__(self, path: Path, target: Target) -> None:
         """Raises Refused if the provider is not in this build or can't start here, or does not support some nodes."""
-        there = onnxruntime.get_available_providers()
+        there = providers()
         if target.provider not in there:
             raise Refused(f"this build, {runtime()}, has no {target.provider}; it has {', '.join(sorted(there))}")
         if target.provider == "CUDAExecutionProvider":
@@ -142,6 +142,11 @@ class ObservedSession(Session):
         options.profile_file_prefix = str(self._scratch / "profile")
         options.add_session_config_entry("session.model_external_initializers_file_folder_path", str(self.path.parent))
         return options
+
+
+def providers() -> list[str]:
+    """The execution providers of this build of ONNX Runtime."""
+    return list(onnxruntime.get_available_providers())
 
 
 def runtime() -> str:

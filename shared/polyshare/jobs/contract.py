@@ -21,7 +21,7 @@ from polyshare.errors import Invalid
 from polyshare.jobs.channels import CODE, PACKAGES
 from polyshare.jobs.launcher import install
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, PROGRAMS, Mount, Prepared, Run
+from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
 
 ROOT = "/opt/ml"
@@ -187,6 +187,7 @@ def environ(
         "TF_ENABLE_ONEDNN_OPTS": "0",
         "TF_DETERMINISTIC_OPS": "1",
         "CUBLAS_WORKSPACE_CONFIG": ":4096:8",
+        **NO_TELEMETRY,
         "SM_MODEL_DIR": MODEL,
         "SM_INPUT_DIR": f"{ROOT}/input",
         "SM_INPUT_CONFIG_DIR": f"{ROOT}/input/config",

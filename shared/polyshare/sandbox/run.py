@@ -19,6 +19,7 @@ from polyshare.sandbox.limits import Limits
 ENVIRONMENT = "/opt/polyshare/environment"  # the Python environment, in the sandbox
 PROGRAMS = "/opt/polyshare/programs"  # the environment's programs, in the sandbox: train.py, translate.py, …
 HOME = "/home/job"
+NO_TELEMETRY = {"ORT_DISABLE_TELEMETRY": "1"}  # of ONNX Runtime, which converters and users' code import too
 
 Status = Literal["done", "failed", "time", "memory", "disk", "files", "processes", "cancelled"]
 

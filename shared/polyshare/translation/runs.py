@@ -12,7 +12,7 @@ import msgspec
 
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run, never
+from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
 from polyshare.translation import certify, translators, untrusted_files
 from polyshare.translation.dialogue import Session
 
@@ -29,6 +29,7 @@ REPEATABLE = {
     "OPENBLAS_NUM_THREADS": "1",
     "MKL_NUM_THREADS": "1",
     "PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "upb",
+    **NO_TELEMETRY,
 }
 
 

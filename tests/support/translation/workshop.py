@@ -12,7 +12,7 @@ from pathlib import Path
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Prepared, Run, never
+from polyshare.sandbox.run import NO_TELEMETRY, Finished, Prepared, Run, never
 from polyshare.translation import pipeline, translators
 from polyshare.translation.pipeline import Options, Translated
 from tests.support.paths import CACHE, ROOT
@@ -32,7 +32,7 @@ def run(reference: str, *command: str, hash_seed: str = "0") -> str:
     assert prepared.programs is not None
     python = prepared.programs.parent / "venv" / "bin" / "python"
     environ = {"PATH": "/usr/bin:/bin", "PYTHONHASHSEED": hash_seed, "OMP_NUM_THREADS": "1", "PYTHONWARNINGS": "ignore"}
-    environ["PYTHONPATH"] = str(ROOT)
+    environ |= {"PYTHONPATH": str(ROOT), **NO_TELEMETRY}
     return subprocess.run(
         [str(python), *command], check=True, timeout=900, env=environ, stdout=subprocess.PIPE
     ).stdout.decode()

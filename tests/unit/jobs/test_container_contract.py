@@ -34,6 +34,7 @@ def test_environment_variables_match_the_sagemaker_toolkit() -> None:
     assert values["SM_HP_EPOCHS"] == "3"
     assert values["PYTHONHASHSEED"] == "0"
     assert values["TF_ENABLE_ONEDNN_OPTS"] == "0"
+    assert values["ORT_DISABLE_TELEMETRY"] == "1"
     assert {values[f"{name}_NUM_THREADS"] for name in ("OMP", "MKL", "OPENBLAS")} == {"2"}
 
 
