@@ -57,6 +57,8 @@ class Scoring(Struct, kw_only=True):
     target: str
     """The column of the labels; empty for folders of classes, and for arrays."""
     rows: Size
+    inherited: dict[str, str] = {}
+    """The parameters of the model's training that changed the scored rows or their labels."""
     scores: dict[str, Score]
     counts: dict[str, Any] = {}
     """`classes` and `confusion`, with a row for each true class; or `edges` and `residuals`, a histogram."""
@@ -97,9 +99,16 @@ class Evaluation(Shown, kw_only=True):
     target: str | None = None
     rows: Size | None = None
     parameters: dict[str, str] = {}
+    inherited: dict[str, str] = {}
+    """The parameters of the model's training that changed the scored rows or their labels."""
     by: str | None = None
     details: Scoring | None = None
     """The confusion matrix or the residuals, and the groups. Lists don't contain them."""
+
+    @property
+    def reading(self) -> dict[str, str]:
+        """The stated and the inherited parameters, without `target`."""
+        return {name: value for name, value in (self.inherited | self.parameters).items() if name != "target"}
 
     def to_row(self) -> dict[str, Any]:
         row = super().to_row()

@@ -17,6 +17,7 @@ FIELDS = {  # part of a score → its field in the metadata
     "high": "interval_{}_high",
 }
 OVERLAP = "trained_on"  # a field of an evaluation: how its dataset is related to the model's training data
+INHERITED = "inherited_"  # begins the field of each parameter of a training that changed the scored rows or labels
 _LOWEST_ROUNDED_R2 = -1.0
 
 
@@ -40,6 +41,11 @@ def read_scores(fields: Mapping[str, object]) -> dict[str, dict[str, float]]:
         if stored["value"] is not None:
             found[metric] = {part: float(str(value)) for part, value in stored.items() if value is not None}
     return found
+
+
+def read_inherited(fields: Mapping[str, object]) -> dict[str, str]:
+    """The parameters of the model's training that changed the scored rows or labels, from a result's metadata."""
+    return {name.removeprefix(INHERITED): str(value) for name, value in fields.items() if name.startswith(INHERITED)}
 
 
 def show_score(value: object) -> str:

@@ -12,7 +12,7 @@ import msgspec
 from polyshare.api import Scoring
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
-from polyshare.domain.scores import FIELDS
+from polyshare.domain.scores import FIELDS, INHERITED
 from polyshare.errors import Invalid, printable
 from polyshare.jobs.channels import TEST, TRANSLATION
 from polyshare.jobs.contract import Layout
@@ -66,6 +66,7 @@ def keep_result(layout: Layout) -> dict[str, Scalar]:
     kept = untrusted_files.copy(layout.output / FILE, layout.model / FILE, MAX_BYTES)
     scoring = untrusted_files.decode(kept, MAX_BYTES, Scoring)
     fields: dict[str, Scalar] = {"task": scoring.task, "target": _short(scoring.target), "rows": scoring.rows}
+    fields |= {INHERITED + name: printable(value) for name, value in scoring.inherited.items()}
     for metric, score in scoring.scores.items():
         for part, field in FIELDS.items():
             fields[field.format(metric)] = as_field(getattr(score, part))

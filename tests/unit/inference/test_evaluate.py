@@ -14,61 +14,18 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from polyshare.hardware.run import read_certificate
 from polyshare.inference import Predictor
-from polyshare.inference.evaluation.evaluating import evaluate
-from polyshare.inference.evaluation.failure import Failure
-from polyshare.inference.evaluation.request import Request
-from tests.support.echo_model import echo_model, operator_model
+from tests.support.evaluator import NUMBER, RULES, SCORES, STORED, accuracy, answered, evaluator, options, refusal
 from tests.support.parcels import HEADER, changed, from_german_excel, parcels, parquet, saved, text, write, xlsx, zipped
-from tests.support.paths import ROOT, VECTORS
+from tests.support.paths import ROOT
 
-STORED = VECTORS / "translation-format-2"
-RULES = read_certificate(STORED / "certificate.json").rules()
 ROWS = changed(parcels(60, 1), "late", lambda late: "no" if late == "yes" else "yes", only=range(0, 60, 10))
-SCORES, NUMBER = {"X": ("float32", 2)}, {"x": ("float64", 1)}
 FOUR_ROWS, TRANSPOSE = ("Identity", (4, 2), (4, 2)), ("Transpose", (None, 2), (2, None))
-
-
-def options(rules, by=None, least_rows=1, blind=False, **parameters):
-    return {"rules": rules, "parameters": parameters, "by": by, "least_rows": least_rows, "blind": blind}
 
 
 @pytest.fixture
 def run(tmp_path):
-    """Evaluate the stored model of parcels, one that echoes its `inputs`, or one of an `operator`."""
-
-    def run(files, /, inputs=None, rules=None, probability=False, operator=None, **others):
-        folder = tmp_path / str(len(list(tmp_path.iterdir())))
-        data = write(folder / "data", files if isinstance(files, dict) else {"a.csv": files})
-        if inputs is None:
-            return evaluate(STORED, data, Request.of(options(RULES, **others)))
-        outputs = [{"name": f"{name}_out", "role": "values", "probability": probability} for name in inputs]
-        write(folder, {"certificate.json": json.dumps({"outputs": outputs})})
-        if operator:
-            operator_model(folder / "model.onnx", *operator)
-        else:
-            echo_model(folder / "model.onnx", **inputs)
-        return evaluate(folder, data, Request.of(options(rules or {}, **others)))
-
-    return run
-
-
-def accuracy(found):
-    return found["scores"]["accuracy"]["value"]
-
-
-def refusal(run, *arguments, **others):
-    with pytest.raises(Failure) as caught:
-        run(*arguments, **others)
-    return f"{caught.value.problem}: {caught.value}"
-
-
-def answered(labels, answers=None, width=2):
-    """A table whose rows get these positions as answers; by default the first, the second, and so on."""
-    scores = np.eye(width)[answers or np.arange(len(labels)) % width].tolist()
-    rows = [[*row, label] for row, label in zip(scores, labels, strict=True)]
-    return text(rows, [*"abcde"[:width], "y"], delimiter=";")
+    return evaluator(tmp_path)
 
 
 def array(**arrays):

@@ -65,7 +65,7 @@ def _print_grant(grant: EvaluationGrant) -> None:
 
 def outcome(found: Evaluation) -> str:
     scores = ", ".join(f"{metric} {show_score(score.value)}" for metric, score in found.scores.items())
-    options = [f"{name}={value}" for name, value in found.parameters.items()]
+    options = [f"{name}={value}" for name, value in (found.inherited | found.parameters).items()]
     if found.by:
         options.append(f"by {found.by}")
     return "; ".join([scores or found.state, *options, *_remarks(found)])
@@ -97,7 +97,7 @@ def _print_ranking(dataset: str, ranking: Ranking) -> None:
     facts = ["rounded scores"] if first.rounded else [f"{first.rows:,} rows"]
     if first.target:
         facts.append(f"labels in {first.target}")
-    facts += [f"{name}={value}" for name, value in first.parameters.items() if name != "target"]
+    facts += [f"{name}={value}" for name, value in first.reading.items()]
     heading(f"{dataset}: {', '.join(facts)}")
     others = [metric for metric in first.scores if metric != ranking.metric]
     rows = [_place(place, ranking.metric, others) for place in ranking.places]

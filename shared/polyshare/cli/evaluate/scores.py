@@ -25,6 +25,7 @@ def print_evaluation(found: Evaluation) -> None:
             ("dataset", found.dataset),
             ("labels", found.target or None),
             ("rows", rows),
+            ("read with", ", ".join(f"{name}={value}" for name, value in found.reading.items()) or None),
             ("state", None if found.scores else found.state),
         ]
     )

@@ -40,7 +40,7 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
     with reported_as("inputs"), reported_as("model", RunFailed):
         batches = _outputs(rows, output.name)
         first = next(batches)
-        task = Task(output, first, predictor.classes, rows.labels, request.parameters.get("task"), findings)
+        task = Task(output, first, predictor.classes, rows.labels, request.task, findings)
         answered = np.concatenate([task.answers(batch) for batch in itertools.chain([first], batches)])
     answers, counts = _compared(task, answered)
     if not answers.beats_baseline():
@@ -52,6 +52,7 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
         "task": "classification" if task.classifies else "regression",
         "target": rows.target[:_MAX_LINE],
         "rows": len(rows.labels),
+        "inherited": {name: value[:_MAX_LINE] for name, value in rows.inherited.items()},
         "scores": _scores(answers),
         "counts": counts,
         "by": request.by,

@@ -99,12 +99,14 @@ def _missing(
     table: Table, column: numbers.Numbers, options: Options, classes: Collection[str], *, are_numbers: bool
 ) -> np.ndarray:
     """For each row, whether it has no label."""
-    (cells,) = table.columns.values()
+    ((name, cells),) = table.columns.items()
     missing: np.ndarray = np.isnan(column.values)
     if not missing.any():
         return missing
     found, codes = words.read(cells)
-    if are_numbers:
+    if name in map(table.find, options.numbers):  # as in a training, other texts than true and false are missing
+        missing &= words.positions(found, _TRUTHS)[codes] < 0
+    elif are_numbers:
         missing[column.others] = False
     else:
         absent = words.missing_texts(options)

@@ -10,7 +10,7 @@ from polyshare.data.options import Options
 from polyshare.inference.evaluation.failure import Failure, reported_as
 
 # The reader's other parameters only concern a training.
-PARAMETERS = ("target", "task", "text", "drop", "numbers", "missing", "decimal", "dates")
+PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates")
 PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
 
 
@@ -35,6 +35,13 @@ class Request:
     def reading(self) -> dict[str, str]:
         """The parameters that the reader of files knows."""
         return _reading(self.parameters)
+
+    @property
+    def task(self) -> str | None:
+        """The parameter `task`, or else the task of a built-in trainer's model of a table."""
+        if "task" in self.parameters or not self.rules.get("reading"):
+            return self.parameters.get("task")
+        return "classification" if self.rules.get("classes") else "regression"
 
 
 def check_parameters(parameters: Mapping[str, str]) -> None:

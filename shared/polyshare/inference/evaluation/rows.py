@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import numpy as np
 
@@ -25,3 +25,4 @@ class Rows:
     files: list[str]
     target: str = ""  # the column of the labels
     groups: Cells | None = None  # the cells of the column `by`
+    inherited: dict[str, str] = field(default_factory=dict)  # the training's parameters that changed rows or labels

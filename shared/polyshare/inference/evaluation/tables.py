@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 
 import numpy as np
 import pyarrow as pa
@@ -13,11 +14,13 @@ from polyshare.data import encoding, layout
 from polyshare.data.files import parts
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
+from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed, listed
-from polyshare.data.table import Cells, Table, key, texts
+from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import target_column
 from polyshare.inference.evaluation.failure import Failure, reported_as
+from polyshare.inference.evaluation.inheritance import Inheritance
 from polyshare.inference.evaluation.labels import Labels
 from polyshare.inference.evaluation.request import Request
 from polyshare.inference.evaluation.rows import SPLITS, Piece, Rows
@@ -31,6 +34,7 @@ class _File:
     """A file that has labels, after the first pass."""
 
     source: Source
+    options: Options
     labels: Table  # only their column
     groups: list[Cells]  # of each part
     parts: list[Table] | None  # if there is room for them
@@ -42,9 +46,8 @@ class Tables:
     def __init__(self, predictor: Predictor, request: Request, report: Report) -> None:
         self._predictor, self._request, self._report = predictor, request, report
         self._model = predictor.reader(Report(), request.reading)
-        self._options = stated = Options.of(request.reading)
-        if not request.blind:  # no model may choose its rows, by a sheet or by the texts of missing labels
-            self._options = replace(self._model.options, sheet=stated.sheet, missing=stated.missing)
+        self._inheritance = Inheritance(self._model.options, request, report)
+        self._options = self._inheritance.options
         self._target = self._options.target
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
@@ -67,13 +70,14 @@ class Tables:
         (name,) = files[0].labels.columns
         classes = [] if self._request.blind else list(map(str, self._predictor.classes))
         tables = [file.labels.renamed([name]) for file in files]
-        options = replace(self._options, numbers=())  # it would leave out labels such as "none"
-        labels = Labels.read(tables, f"column {name!r}", options, self._report, classes)
+        labels = self._inheritance.labels(tables, partial(Labels.read, tables, f"column {name!r}", classes=classes))
         groups = None
         if self._request.by is not None:
             groups = _joined([cells for file in files for cells in file.groups]).filter(labels.is_present)
         names = [file.source.name for file in files]
-        return Rows(labels, lambda: self._answer(files, labels.is_present), names, name, groups)
+        return Rows(
+            labels, lambda: self._answer(files, labels.is_present), names, name, groups, self._inheritance.decisive
+        )
 
     def _expected_header(self) -> Expected:
         if self._trained:
@@ -83,14 +87,29 @@ class Tables:
             return Expected(names=[self._target])
         return Expected()
 
-    def _parts(self, source: Source, report: Report) -> Iterator[Table]:
-        return parts.read(source, self._options, report, self._expected)
+    def _parts(self, source: Source, options: Options, report: Report) -> Iterator[Table]:
+        return parts.read(source, options, report, self._expected)
+
+    def _first_part(self, source: Source, options: Options) -> Table:
+        return next(self._parts(source, options, Report()))
+
+    def _fits_training(self, part: Table) -> bool:
+        """Whether a table has the labels, and begins with a row that the model can read."""
+        if part.has_header != self._model.had_header:
+            return False
+        try:
+            if self._located(part, Report())[1] is None:
+                return False
+            self._model.of_table(self._features(part.head(1)))
+        except Unreadable:
+            return False
+        return True
 
     def _guess(self, splits: layout.Splits, everything: Sequence[Source]) -> str:
         """The column that the trainers would choose."""
         sources = splits.get("train") or next(iter(splits.values()))
-        table = next(self._parts(min(sources, key=layout.rank), Report()))
-        tests = [next(self._parts(source, Report())) for source in splits.get("test", [])[:1]]
+        table = self._first_part(min(sources, key=layout.rank), self._options)
+        tests = [self._first_part(source, self._options) for source in splits.get("test", [])[:1]]
         dropped = set(map(table.need, self._options.drop))
         usable = [name for name in table.columns if name not in dropped]
         name, reason = target_column.choose(table, usable, tests, everything, self._options, self._report)
@@ -126,7 +145,8 @@ class Tables:
         labels: list[Table] = []
         groups: list[Cells] = []
         kept: list[Table] = []
-        for part in self._parts(source, notes):
+        options = self._inheritance.options_of_file(source.name, partial(self._first_part, source), self._fits_training)
+        for part in self._parts(source, options, notes):
             table, name = self._located(part, notes)
             if name is None and labels:
                 raise Unreadable(f"the rows from {table.where(0)} on have no column {self._target!r}: add it")
@@ -146,7 +166,7 @@ class Tables:
             if self._bytes_read <= _KEPT_BYTES:
                 kept.append(part)
         self._report.lines |= notes.lines
-        return _File(source, _as_one(labels), groups, kept if len(kept) == len(labels) else None)
+        return _File(source, options, _as_one(labels), groups, kept if len(kept) == len(labels) else None)
 
     def _located(self, table: Table, report: Report) -> tuple[Table, str | None]:
         """The table, with names if it has none and they are known, and its column of labels."""
@@ -189,16 +209,17 @@ class Tables:
 
     def _answer(self, files: Sequence[_File], is_present: np.ndarray) -> Iterator[Piece]:
         """The second pass."""
+        parameters = {**self._inheritance.of_features([file.labels for file in files]), **self._request.parameters}
         start = 0
         for file in files:
-            for part in file.parts or self._parts(file.source, Report()):
+            for part in file.parts or self._parts(file.source, file.options, Report()):
                 unlabelled = np.flatnonzero(~is_present[start : start + len(part)])
                 start += len(part)
                 if len(unlabelled) == len(part):
                     continue
                 with reported_as("data"):
                     features = self._features(part).without(unlabelled)
-                batches = self._predictor.stream_table(features, self._report, self._request.parameters)
+                batches = self._predictor.stream_table(features, self._report, parameters)
                 yield len(features), [batch.outputs for batch in batches]
 
     def _features(self, part: Table) -> Table:

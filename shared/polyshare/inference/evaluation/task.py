@@ -62,7 +62,7 @@ class Task:
     def __init__(
         self, output: Output, first: np.ndarray, known: list[Any], labels: Labels, stated: str | None, report: Report
     ) -> None:
-        self._output, self._labels, self._report = output, labels, report
+        self._output, self._labels, self._stated, self._report = output, labels, stated, report
         self._shape = first.shape[1:]
         self._width = math.prod(self._shape)
         self._classes = Classes.named(known) if known else None
@@ -92,7 +92,7 @@ class Task:
             raise Failure("labels", f"{self._labels.origin} has a number above {_LARGEST:g}: correct it")
         if np.abs(predicted).max() > _LARGEST:
             raise Failure("model", f"the model answers with infinity, or a number above {_LARGEST:g}: check its inputs")
-        if true.min() == 0 and true.max() == 1 and np.isin(true, (0, 1)).all():
+        if self._stated is None and np.array_equal(np.unique(true), (0, 1)):
             self._report.warn("all labels are 0 or 1, and are scored as quantities (--param task=classification)")
         return true, predicted
 

@@ -40,8 +40,7 @@ def _comparable(newest_first: Iterable[Evaluation]) -> list[list[Evaluation]]:
     """Groups of evaluations with the same metrics, labels and rows. Each has the newest one of a translation."""
     groups: dict[object, dict[str | None, Evaluation]] = {}
     for one in newest_first:
-        reading = frozenset((name, value) for name, value in one.parameters.items() if name != "target")
-        key = tuple(one.scores), one.target, one.rows, reading
+        key = tuple(one.scores), one.target, one.rows, frozenset(one.reading.items())
         groups.setdefault(key, {}).setdefault(one.translation, one)
     return [list(group.values()) for group in groups.values()]
 

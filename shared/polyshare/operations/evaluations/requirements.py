@@ -22,7 +22,7 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role, State
 from polyshare.domain.conditions import Condition, read_conditions
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
-from polyshare.domain.scores import ERRORS, METRICS, merit
+from polyshare.domain.scores import ERRORS, METRICS, merit, read_inherited
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations import journal
 from polyshare.operations.access import chosen_translation, current_aliases, note
@@ -179,10 +179,8 @@ def _scored(connection: sa.Connection, caller: Caller, requirement: Requirement,
     """The scores of the translation that the alias would serve. Raises Conflict if it lacks one that is required."""
     found = _evaluation(connection, requirement, model, now)
     if found is None:
-        command = ["polyshare", "evaluate", model.reference, "--dataset", requirement.dataset, "--wait"]
-        for name, value in requirement.parameters.items():
-            command += ["--param", f"{name}={value}"]
-        raise Conflict(f"{model.reference} has no evaluation with the required options. Run: {shlex.join(command)}")
+        command = _evaluate_command(requirement, model)
+        raise Conflict(f"{model.reference} has no evaluation with the required options. Run: {command}")
     are_rounded = requirement.rounded_for is not None  # exact ones could be found by trying bounds
     scores = {metric: score.value for metric, score in scores_of(found, are_rounded=are_rounded).items()}
     bounded = [read_conditions(text)[0].name for text in requirement.where]
@@ -191,7 +189,22 @@ def _scored(connection: sa.Connection, caller: Caller, requirement: Requirement,
     is_read = connection.scalar(sa.select(assets.c.id).where(assets.c.id == found.id, reads_evaluation(caller, now)))
     is_shown = is_read is not None or requirement.rounded_for in caller.organisations
     result = result_of(found)
+    if inherited := read_inherited(result):
+        flags = _as_flags(inherited) if is_shown else f"--param {', '.join(inherited)}"
+        raise Conflict(
+            f"the training of {model.reference} chose the scored rows or labels, with {flags}. If that is right for "
+            "this dataset, an admin must add it to the requirement. Then evaluate the model with it"
+        )
     return _Scored(model, scores, (result.get("target"), result.get("rows")), is_shown)
+
+
+def _evaluate_command(requirement: Requirement, model: Asset) -> str:
+    command = shlex.join(["polyshare", "evaluate", model.reference, "--dataset", requirement.dataset, "--wait"])
+    return f"{command} {_as_flags(requirement.parameters)}".rstrip()
+
+
+def _as_flags(parameters: Mapping[str, str]) -> str:
+    return " ".join(f"--param {shlex.quote(f'{name}={value}')}" for name, value in parameters.items())
 
 
 def _evaluation(connection: sa.Connection, requirement: Requirement, model: Asset, now: float) -> Asset | None:

@@ -17,7 +17,7 @@ from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.metadata import Metadata, Scalar
-from polyshare.domain.scores import OVERLAP, read_scores, rounded
+from polyshare.domain.scores import OVERLAP, read_inherited, read_scores, rounded
 from polyshare.errors import Invalid
 from polyshare.jobs.channels import TEST, TRANSLATION
 from polyshare.jobs.evaluation import PROBLEM
@@ -116,6 +116,7 @@ def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
         target=result.get("target"),
         rows=result.get("rows"),
         parameters=request["parameters"],
+        inherited=read_inherited(result),
         by=request["by"],
     )
 

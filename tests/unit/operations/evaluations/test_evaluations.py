@@ -12,7 +12,7 @@ from polyshare.operations.recovery.check import Checked, check
 from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.http_world import HttpWorld
 from tests.support.parcels import changed, text
-from tests.support.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate
+from tests.support.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate, translation
 from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
 
 
@@ -159,6 +159,16 @@ def test_scores_on_other_labels_get_a_ranking_of_their_own(world):
         evaluate(world, model, dataset, parameters=parameters)
     rankings = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
     assert sorted(ranking.places[0].evaluation.target for ranking in rankings) == ["late", "lost"]
+
+
+def test_models_that_leave_out_different_rows_are_not_ranked_together(world):
+    dataset = add_rows(world, rows=changed(changed(ROWS, "late", "lost", range(9)), "late", "gone", range(9, 18)))
+    for word in ("lost", "gone"):
+        evaluate(world, add_model(world, files=translation(reading={"parameters": {"missing": word}})), dataset)
+    evaluate(world, add_model(world), dataset, parameters={"missing": "lost"})
+    rankings = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
+    found = [(one.places[0].evaluation.reading, len(one.places)) for one in rankings]
+    assert found == [({"missing": "lost"}, 2), ({"missing": "gone"}, 1)]
 
 
 def test_a_list_says_when_it_ranks_scores_from_different_rows(world):

@@ -56,13 +56,24 @@ def test_no_worse_compares_with_the_last_holder_even_after_a_removal(world):
 def test_a_model_chooses_neither_its_rows_nor_another_translation(world):
     choosy = add_model(world, files=translation(reading={"parameters": {"missing": "lost"}}))
     dataset = add_rows(world, rows=changed(ROWS, "late", "lost", range(40)))
-    assert evaluate(world, choosy, dataset).rows == len(ROWS)
+    assert evaluate(world, choosy, dataset).rows == len(ROWS) - 40
     require(world, dataset, where=["accuracy>0.5"])
+    with pytest.raises(Conflict, match="chose the scored rows or labels, with --param missing=lost"):
+        promote(world, choosy)
+    require(world, dataset, where=["accuracy>0.5"], parameters={"missing": "lost"})
+    evaluate(world, choosy, dataset, parameters={"missing": "lost"})
     promote(world, choosy)
     other = {"model": choosy.id, "opset": 15}
     with pytest.raises(Forbidden, match="only an admin"):
         world.post("translate", "/", other)
     world.post("translate", "/", other, ADMIN)
+
+
+def test_a_parameter_of_the_training_that_changes_no_label_does_not_matter(world):
+    model, dataset = add_model(world, files=translation(reading={"parameters": {"missing": "-200"}})), add_rows(world)
+    require(world, dataset, where=["accuracy>0.5"])
+    assert evaluate(world, model, dataset).inherited == {}
+    assert promote(world, model).moves[0].version == 1
 
 
 def test_easier_labels_another_version_and_revoked_evaluations_do_not_count(world):
