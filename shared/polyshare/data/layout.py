@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import fnmatch
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
 
+REVISION = 2  # of these rules, which a training records. The first didn't know names such as datatest.txt
 IMAGES = (".jpg", ".jpeg", ".png")
 ARRAYS = (".npz", ".npy")
 # The later a group, the more often its files are not data.
@@ -34,6 +35,7 @@ _SPLITS = {
     )
     for word in words.split()
 }
+_JOINED = re.compile("|".join(sorted(_SPLITS, key=len, reverse=True)))  # such a word within another: datatest
 _ABOUT = re.compile(
     r"readme.*|licen[cs]e|.*submission|((data(set)?|columns?|variables?)[\W_]*)?"
     r"(dictionary|dict|descriptions?|codebook|metadata|infos?)"
@@ -60,16 +62,19 @@ def chosen(sources: Sequence[Source], options: Options) -> list[Source]:
     return [one for one in sources if not options.files or one in found or _in_test_channel(one)]
 
 
-def tables(sources: Sequence[Source], report: Report, *, stated: bool = False) -> Splits:
+def tables(sources: Sequence[Source], report: Report, *, stated: bool = False, revision: int = REVISION) -> Splits:
     """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
     found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
+    splits = {one: split_of(one) for one in found}
+    if revision >= REVISION:
+        splits |= _by_joined_words([one for one in found if not _in_test_channel(one)])
     if not stated:
         found = [one for one in found if not _ABOUT.fullmatch(one.stem)] or found
         channel = [one for one in found if _in_test_channel(one)]
         others = [one for one in found if not _in_test_channel(one)]
-        found = _without_extras(_without_copies(others, report)) + _without_copies(channel, report)
-    return _grouped(_with_splits(found))
+        found = _without_extras(_without_copies(others, report), splits) + _without_copies(channel, report)
+    return _grouped(_with_splits(found, splits))
 
 
 def samples(sources: Sequence[Source], suffixes: Sequence[str]) -> Splits:
@@ -98,6 +103,25 @@ def _split(names: Sequence[str]) -> str | None:
     return None
 
 
+def _by_joined_words(sources: Sequence[Source]) -> dict[Source, str]:
+    """The splits of names such as datatest2.txt, which count only beside datatraining.txt or data.txt.
+
+    So latest.csv and contest.csv are no test files, and neither is restraint.csv a training file.
+    """
+    paths = {one: re.sub(r"[\W\d_]", "", "".join((*one.folders, one.stem)).lower()) for one in sources}
+    by_rest: dict[str, dict[Source, str]] = {}  # the files whose paths are the same without the word
+    for source, path in paths.items():
+        for word in _JOINED.finditer(path):
+            by_rest.setdefault(path[: word.start()] + path[word.end() :], {})[source] = _SPLITS[word[0]]
+    plain = set(paths.values())
+    found: dict[Source, str] = {}
+    for rest, splits in by_rest.items():
+        has_both_sides = "train" in splits.values() and len(set(splits.values())) > 1
+        if has_both_sides or rest in plain:
+            found |= {source: split for source, split in splits.items() if split_of(source) is None}
+    return found
+
+
 def _in_test_channel(source: Source) -> bool:
     return source.folders[:1] == ("test",)
 
@@ -115,26 +139,26 @@ def _without_copies(sources: list[Source], report: Report) -> list[Source]:
     return kept
 
 
-def _without_extras(sources: list[Source]) -> list[Source]:
+def _without_extras(sources: list[Source], splits: Mapping[Source, str | None]) -> list[Source]:
     """Beside files named train and test, leave out those of no split: they are other tables, or all rows together."""
-    if {"train", "test"} <= set(map(split_of, sources)):
-        return [one for one in sources if split_of(one)]
+    if {"train", "test"} <= {splits[one] for one in sources}:
+        return [one for one in sources if splits[one]]
     return sources
 
 
-def _with_splits(sources: list[Source]) -> list[tuple[str | None, Source]]:
+def _with_splits(sources: list[Source], splits: Mapping[Source, str | None]) -> list[tuple[str | None, Source]]:
     """Each file with its split. A word such as "test" in a name doesn't always mean a split.
 
     cars_test.csv beside cars.csv is a test set, but blood_test_2023.csv beside clinic.csv is not.
     """
-    has_train = "train" in map(split_of, sources)
-    plain_stems = tuple(one.stem for one in sources if split_of(one) is None)
+    has_train = any(splits[one] == "train" for one in sources)
+    plain_stems = tuple(one.stem for one in sources if splits[one] is None)
 
     def means_split(one: Source) -> bool:
         first_words = (re.split(r"[\W_\d]", name.lower())[0] for name in (*one.folders, one.stem))
         return has_train or one.stem.startswith(plain_stems) or any(word in _SPLITS for word in first_words)
 
-    return [(split_of(one) if means_split(one) else None, one) for one in sources]
+    return [(splits[one] if means_split(one) else None, one) for one in sources]
 
 
 def _grouped(files: list[tuple[str | None, Source]]) -> Splits:

@@ -143,3 +143,24 @@ def test_images_look_as_in_a_viewer(tmp_path):
     x = read(tmp_path, files, image_size="16")[0].train.x
     assert len(x) == 4
     assert np.abs(x.astype(int) - grey).max() <= 2
+
+
+@pytest.mark.parametrize(
+    ("train", "test"),
+    [
+        ("datatraining.txt", "datatest.txt"),
+        ("datatraining.txt", "datatest2.txt"),
+        ("data.csv", "datatest.csv"),
+        ("trainfile.csv", "testfile.csv"),
+        ("trainingdata.csv", "testingdata.csv"),
+        ("mytrain/a.csv", "mytest/a.csv"),
+    ],
+)
+def test_word_within_a_name_counts_beside_its_counterpart(train, test, tmp_path):
+    found, _ = read(tmp_path, {train: TRAIN, test: TEST})
+    assert (len(found.train.y), len(found.test.y)) == (150, 50)
+
+
+@pytest.mark.parametrize("names", [("earliest.csv", "latest.csv"), ("strain.csv", "contest.csv")])
+def test_word_within_an_unrelated_name_means_nothing(names, tmp_path):
+    assert len(read(tmp_path, dict(zip(names, (TRAIN, TEST), strict=True)))[0].train.y) == 200
