@@ -24,7 +24,10 @@ def describe(path: Path, parameters: Mapping[str, str]) -> dict[str, str]:
 
 
 def _type(table: Table, name: str, options: Options, report: Report) -> str:
-    if inference.is_numeric([table], name, [numbers.read(table, name, options)], options, report):
+    column = numbers.read(table, name, options)
+    if inference.has_digit_dates([table], name, column.values, options):
+        return "date"
+    if inference.is_numeric([table], name, [column], options, report):
         return "number"
     if inference.has_dates([table], name, options):
         return "date"

@@ -193,7 +193,7 @@ def numbers_of(
 
 def days_of(table: Table, name: str, trained: str | None, options: Options, report: Report | None = None) -> np.ndarray:
     """A column that must have dates, as days since 1970. `trained` is the order in the training data."""
-    found = dates.read(table.columns[name], options)
+    found = dates.read(table, name, options)
     fitting = _fitting_orders(table, name, found)
     order = next((one for one in (options.dates, trained) if one in fitting), None)
     days = found.days[order or fitting[0]]
@@ -260,7 +260,7 @@ def categories_of(table: Table, name: str, known: Sequence[str], options: Option
     """The position of each cell's text in `known`, or -1."""
     texts, codes = words.read(table.columns[name])
     positions = words.positions(texts, known)
-    absent = words.missing_texts(options)
+    absent = words.missing_texts(options.for_column(name))
     missing = np.array([text in absent and text not in known for text in texts], bool)
     positions[missing] = -1
     for what, which in (("missing value", missing), ("rare or unknown text", (positions < 0) & ~missing)):
@@ -288,7 +288,7 @@ def _hours_of(table: Table, name: str, options: Options) -> np.ndarray:
     """A column that must have times of day."""
     hours = times.alone(table.columns[name])
     texts, codes = words.read(table.columns[name])
-    absent = words.missing_values(options)
+    absent = words.missing_values(options.for_column(name))
     is_missing = np.array([text.lower() in absent for text in texts], bool)[codes]
     wrong = np.flatnonzero(np.isnan(hours) & ~is_missing)
     if len(wrong):

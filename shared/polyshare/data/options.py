@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from polyshare.data.names import key
 from polyshare.data.report import Unreadable
 
 LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
@@ -52,6 +53,16 @@ class Options:
             except (ValueError, LookupError) as error:
                 raise Unreadable(f"{name} is {rule}, not {text!r}") from error
         return cls(**values)
+
+    def for_column(self, name: str) -> Options:
+        """The options for the cells of one column: missing=pulse:99 means missing=99 in the column pulse."""
+        own = [value for column, value in self.missing_by_column() if key(column) == key(name)]
+        return replace(self, missing=(*(self.missing or ()), *own)) if own else self
+
+    def missing_by_column(self) -> list[tuple[str, str]]:
+        """The column and the value of each item COLUMN:VALUE of `missing`. A word such as Err:502 has that form too."""
+        parts = [item.rpartition(":") for item in self.missing or ()]
+        return [(column.strip(), value.strip()) for column, _, value in parts if column]
 
 
 def _list(text: str) -> tuple[str, ...]:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import datetime
 import itertools
-import re
-import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -15,6 +13,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data.habits import Habits
+from polyshare.data.names import key
 from polyshare.data.report import Unreadable, listed
 
 MAX_COLUMNS = 100_000
@@ -110,12 +109,6 @@ class Table:
         for name in self.columns:
             found.setdefault(key(name), []).append(name)
         return found
-
-
-def key(name: str) -> str:
-    """A column's name in a normal form, which is the same for all its spellings."""
-    name = name or "Unnamed: 0"  # format 2 stored a saved index, # and ' as parts of names
-    return re.sub(r"^# |^'|'$|[\s_\ufeff\u200b]+|[.-](?=[^\W\d])", "", unicodedata.normalize("NFKC", name).casefold())
 
 
 def check_size(file: str, rows: int, columns: int) -> None:

@@ -29,6 +29,7 @@ _TIME_OF_DAY = re.compile(r"\d:\d\d")
 
 def read(table: Table, name: str, rule: Rule, options: Options, report: Report) -> np.ndarray:
     """The texts of a column, as an array of objects. Raises Unreadable."""
+    options = options.for_column(name)
     if rule.get("dates"):
         return _dates(table, name, options, report)
     values, codes = distinct(table.columns[name])

@@ -88,22 +88,24 @@ class ClearRows:
 
     def _maker(self, wanted: Tensor, columns: list[str]) -> Callable[[Rows], np.ndarray]:
         """`columns` has the column of each value of the input."""
-        features, options = self._reader.encoding, self._reader.options
+        features = self._reader.encoding
+        options = {name: self._reader.options.for_column(name) for name in set(columns)}
         if wanted.width != len(columns) or not wanted.shape:
             raise _Unclear
         if features:
             if not wanted.dtype.startswith("float"):
                 raise _Unclear
-            encoders = [
-                (columns[positions[0]], _encoder([features[at] for at in positions], positions, wanted.dtype, options))
-                for positions in encoding.places_of(features).values()
-            ]
+            encoders = []
+            for positions in encoding.places_of(features).values():
+                name, own = columns[positions[0]], [features[at] for at in positions]
+                encoders.append((name, _encoder(own, positions, wanted.dtype, options[name])))
             return functools.partial(_encoded, wanted, len(features), encoders)
         if wanted.dtype == "string":
             rules = self._reader.texts.get(wanted.name) or [{}] * len(columns)
-            readers = [_date_text if rule.get("dates") else _text(options) for rule in rules]
+            ruled = zip(columns, rules, strict=True)
+            readers = [_date_text if rule.get("dates") else _text(options[name]) for name, rule in ruled]
         else:
-            readers = [_number(wanted.dtype, options)] * len(columns)
+            readers = [_number(wanted.dtype, options[name]) for name in columns]
         return functools.partial(_direct, wanted, list(zip(columns, readers, strict=True)))
 
 
@@ -148,7 +150,7 @@ def _number(dtype: str, options: Options, most: float = math.inf) -> Callable[[A
         raise _Unclear
     most = min(most, EXACT_FLOATS - 1)
     low, high = max(low, -most), min(high, most)
-    codes = {float(word) for word in options.missing or () if words.MISSING_NUMBER.fullmatch(word)}
+    codes = set(words.missing_numbers(options))
 
     def read(cell: Any) -> Any:
         if type(cell) not in kinds or not low <= cell <= high or cell in codes:

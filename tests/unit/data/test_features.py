@@ -113,3 +113,40 @@ def test_code_for_a_missing_value_is_named(code, column, tmp_path):
 
 def test_price_of_999_among_other_prices_is_no_code(tmp_path):
     assert "warning" not in read(tmp_path, csv(ordinary().assign(a=[199, 499, 699, 999] * 75)))[1]
+
+
+def vitals():
+    """99 is a code among the scores of pain, and an ordinary pulse."""
+    frame = ordinary().rename(columns={"a": "pain", "b": "pulse"})
+    return frame.assign(pain=[1, 4, 7, 2, 99] * 60, pulse=[99, 62, 75, 120] * 75)
+
+
+def test_code_is_advised_and_applied_only_in_its_column(tmp_path):
+    frame = vitals()
+    frame.loc[1:9, "town"] = "NA"
+    parameters = advice(read(tmp_path, csv(frame))[1])
+    assert parameters == {"missing": "pain:99"}
+    trained, report = read(tmp_path, csv(frame), **parameters)
+    assert "warning" not in report
+    assert (set(trained.train.x[:, 0]), trained.train.x[:, 1].tolist()) == ({1, 2, 3, 4, 7}, frame.pulse.tolist())
+    assert {"column": "town", "equals": "NA"} not in trained.rules["encoding"]
+    assert np.array_equal(as_in_run(tmp_path, trained, csv(frame.rename(columns=str.upper))), trained.train.x)
+
+
+def test_word_and_label_can_be_missing_in_one_column(tmp_path):
+    frame = vitals().assign(c=["lost", "found", "kept"] * 100, d=["lost", "won"] * 150, y=[99, 1.5, 2.5] * 100)
+    trained, _ = read(tmp_path, csv(frame), missing="d:lost,y:99")
+    categories = [(one["column"], one["equals"]) for one in trained.rules["encoding"] if one["column"] in "cd"]
+    assert (categories, len(trained.train.y)) == ([("c", "found"), ("c", "kept"), ("d", "won")], 200)
+    assert trained.train.x[:, 0].max() == 99
+
+
+def test_mistakes_in_the_parameter_missing_get_a_warning(tmp_path):
+    assert "warning: missing=99 also applies to 'pulse' (75 rows)" in read(tmp_path, csv(vitals()), missing="99")[1]
+    assert "warning: missing=pian:99 has no effect" in read(tmp_path, csv(vitals()), missing="pian:99")[1]
+
+
+def test_word_with_a_colon_is_missing_in_every_column(tmp_path):
+    _, report = read(tmp_path, csv(ordinary().assign(a=[1.5, 2.5, "Err:502"] * 100)), missing="Err:502")
+    assert "100 missing values" in report
+    assert "warning" not in report

@@ -24,7 +24,8 @@ ENCODING = [
     *({"column": "day", "part": part} for part in ("days", "month", "weekday")),
     *({"column": "note", "word": f"w{at}", "idf": 1 + at / 7} for at in range(12)),
 ]
-READING = {"parameters": {"missing": "-999,gone"}, "columns": ["mass", "share", "town", "at", "day", "note", "id"]}
+MISSING = "-999,gone,mass:7,town:Köln"
+READING = {"parameters": {"missing": MISSING}, "columns": ["mass", "share", "town", "at", "day", "note", "id"]}
 MODELS = {
     "encoded": ({"X": ("float64", len(ENCODING))}, {"encoding": ENCODING, "reading": READING, "target": "late"}),
     "encoded in float32": ({"X": ("float32", len(ENCODING))}, {"encoding": ENCODING}),

@@ -12,14 +12,16 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.cells import words
+from polyshare.data.cells import stamps, words
 from polyshare.data.options import Options
-from polyshare.data.table import Cells, distinct
+from polyshare.data.table import Table, distinct
 
 ORDERS = ("dmy", "mdy", "ymd")
-_TIME = (
-    r"(?i)(?:T|,? +(?:at )?)\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?:.?[ap]\.?m\.?)?(?: ?[a-z]{1,4})?(?: ?[-+][\d:]{2,5})?"
-)
+_CLOCK = r"(?:T|,? +(?:at )?)\d\d?:\d\d(?::\d\d(?:[.,:]\d+)?)?(?:.?[ap]\.?m\.?)?"
+_ZONE = r"(?: [a-z]+/[\w/]+| ?[a-z]{1,4})?"  # Europe/Vienna, CET
+_OFFSET = r"(?: ?[-+][\d:]{2,5}(?: [a-z]{1,5}| [-+]\d+)?)?"  # +01:00, and Go's +0100 CET
+_ZONE_IN_BRACKETS = r"(?: ?\[[\w/+-]+\]| \([a-z ]+\))?"  # of Java and JavaScript
+_TIME = f"(?i){_CLOCK}{_ZONE}{_OFFSET}{_ZONE_IN_BRACKETS}"
 _NAMES = (
     "january januar janvier enero", "february februar février febrero", "march märz mrz mars marzo",
     "april avril abril", "may mai mayo", "june juni juin junio", "july juli juillet julio", "august août agosto",
@@ -54,7 +56,7 @@ _FORMS = [
 _EPOCH = datetime.date(1970, 1, 1)
 _EPOCH_WEEKDAY = _EPOCH.weekday()
 _PIVOT_YEAR = 69  # years of two digits mean 1969 to 2068, as in POSIX
-_MAX_LENGTH = 64  # a longer text is not a date
+_MAX_LENGTH = 96  # a longer text is not a date
 _MAX_EXTRA_SPAN = 5 * 365  # days by which the order ymd may spread a column more than another order
 
 
@@ -68,14 +70,14 @@ class Dates:
 
 
 def looks_like(text: str) -> bool:
-    return len(text) < _MAX_LENGTH and bool(_readings(re.sub(_TIME, "", text)))
+    return len(text) < _MAX_LENGTH and bool(_readings(re.sub(_TIME, "", stamps.usual_text(text))))
 
 
-def read(cells: Cells, options: Options) -> Dates:
-    moments, rows = distinct(cells)
-    values, codes = distinct(pa.chunked_array([pc.replace_substring_regex(moments, _TIME, "")]))
+def read(table: Table, name: str, options: Options) -> Dates:
+    moments, rows = distinct(table.columns[name])
+    values, codes = distinct(pa.chunked_array([pc.replace_substring_regex(stamps.usual(moments), _TIME, "")]))
     trimmed = [text.strip() for text in values.to_pylist()]
-    absent = words.missing_values(options)
+    absent = words.missing_values(options.for_column(name))
     readings = [{} if text.lower() in absent else _readings(text) for text in trimmed]
     days = {order: np.array([one.get(order, np.nan) for one in readings], np.float64) for order in ORDERS}
     return Dates(days, np.array([text.lower() in absent for text in trimmed], bool), codes[rows])

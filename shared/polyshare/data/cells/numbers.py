@@ -43,7 +43,7 @@ def looks_like(text: str) -> bool:
 
 def read(table: Table, name: str, options: Options, room: np.ndarray | None = None) -> Numbers:
     """A column's numbers. They may be written to `room`, which saves a copy."""
-    cells = table.columns[name]
+    cells, options = table.columns[name], options.for_column(name)
     found = None
     if cells.type != pa.string():
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
@@ -53,7 +53,7 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
             table.habits.marks[name] = {"."}
             table.habits.use(name, ".", table.where(row, name))
     found = found or _spelled(table, name, options)
-    codes = [float(word) for word in options.missing or () if words.MISSING_NUMBER.fullmatch(word)]
+    codes = words.missing_numbers(options)
     return replace(found, values=np.where(np.isin(found.values, codes), np.nan, found.values)) if codes else found
 
 

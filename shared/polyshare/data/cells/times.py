@@ -9,7 +9,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.cells import dates
+from polyshare.data.cells import dates, stamps
 from polyshare.data.table import Cells, distinct, flags
 
 HOURS = 24
@@ -21,12 +21,14 @@ _WAVE_DIGITS = 9  # so that sin(π) is 0, and all platforms get the same number
 
 def after_date(cells: Cells) -> np.ndarray:
     """The hours since midnight of each cell's time, as written and whatever its time zone. NaN without a time."""
-    return _hours(cells, rf"[t\s]{_CLOCK}")
+    values, codes = distinct(cells)
+    return np.asarray(_hours(stamps.usual(values), rf"[t\s]{_CLOCK}")[codes])
 
 
 def alone(cells: Cells) -> np.ndarray:
     """The hours since midnight of cells that have only a time, such as 17:30 or 5:30 pm. NaN for other cells."""
-    hours = _hours(cells, rf"^\s*{_CLOCK}\s*$")
+    values, codes = distinct(cells)
+    hours = _hours(values, rf"^\s*{_CLOCK}\s*$")[codes]
     return np.where(hours <= HOURS, hours, np.nan)
 
 
@@ -50,9 +52,8 @@ def feature(days: np.ndarray, described: Mapping[str, Any]) -> np.ndarray:
     return np.asarray(np.round(_WAVES[described["wave"]](angle), _WAVE_DIGITS))
 
 
-def _hours(cells: Cells, pattern: str) -> np.ndarray:
-    values, codes = distinct(cells)
-    found = pc.extract_regex(pc.utf8_lower(values), pattern)
+def _hours(texts: Any, pattern: str) -> np.ndarray:
+    found = pc.extract_regex(pc.utf8_lower(texts), pattern)
 
     def number(name: str) -> np.ndarray:
         digits = pc.utf8_lpad(pc.struct_field(found, name), 1, "0")
@@ -61,4 +62,4 @@ def _hours(cells: Cells, pattern: str) -> np.ndarray:
     half = pc.struct_field(found, "half").fill_null("")
     hour = number("hour")
     hour = np.where(flags(pc.equal(half, "")), hour, hour % 12 + 12 * flags(pc.equal(half, "p")))
-    return np.asarray((hour + number("minute") / 60 + number("second") / 3600)[codes])
+    return np.asarray(hour + number("minute") / 60 + number("second") / 3600)

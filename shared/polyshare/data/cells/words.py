@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from polyshare.data.options import Options
-from polyshare.data.table import Cells, distinct
+from polyshare.data.table import Cells, Table, distinct
 
 _ERRORS = ("#N/A", "#NA", "#N/A N/A", "#NV", "#DIV/0!", "#VALUE!", "#WERT!", "#REF!", "#NAME?", "#NUM!", "#NULL!")
 _MISSING = frozenset(("", "?", "NA", "N/A", "n/a", "NaN", "nan", "NaT", "null", "NULL", "<NA>", "\\N", *_ERRORS))
@@ -19,20 +19,25 @@ _NOT_A_VALUE = (
     "-", "--", "---", "–", "—", ".", "..", "...", ":", "*", "??", "none", "nil", "missing", "unknown", "undefined",
     "n.a.", "n.a", "n.d.", "k.a.", "-nan", "(null)", "(blank)", "not available", "no data",
 )  # fmt: skip
-MISSING_NUMBER = re.compile(r"-?(\d+\.?\d*|inf)")
+_MISSING_NUMBER = re.compile(r"-?(\d+\.?\d*|inf)")
 NO_VALUE = frozenset(word.lower() for word in (*_MISSING, *_NOT_A_VALUE))  # among numbers and dates, in any case
 
 
 def missing_texts(options: Options) -> frozenset[str]:
     """The words for a missing value among texts. Stated words replace the usual ones, and numbers add to them."""
     stated = options.missing or ()
-    keeps_usual = all(map(MISSING_NUMBER.fullmatch, stated))
+    keeps_usual = all(_MISSING_NUMBER.fullmatch(word) for word in stated if ":" not in word)
     return frozenset((*_MISSING, *stated)) if keeps_usual else frozenset(("", *stated))
 
 
 def missing_values(options: Options) -> frozenset[str]:
     """The words for a missing value among numbers and dates, in lower case."""
     return NO_VALUE | {word.lower() for word in options.missing or ()}
+
+
+def missing_numbers(options: Options) -> list[float]:
+    """The codes for a missing value, such as -999."""
+    return [float(word) for word in options.missing or () if _MISSING_NUMBER.fullmatch(word)]
 
 
 def read(cells: Cells) -> tuple[list[str], np.ndarray]:
@@ -45,11 +50,12 @@ def trimmed(text: str) -> str:
     return text.strip().strip("\0\ufeff\u200b")
 
 
-def count(columns: Iterable[Cells], options: Options) -> Counter[str]:
-    """How often each text occurs, without missing values."""
+def count(tables: Iterable[Table], name: str, options: Options) -> Counter[str]:
+    """How often each text occurs in a column, without missing values."""
     found: Counter[str] = Counter()
-    missing = missing_texts(options)
-    for values, codes in map(read, columns):
+    missing = missing_texts(options.for_column(name))
+    for table in tables:
+        values, codes = read(table.columns[name])
         for text, times in zip(values, np.bincount(codes).tolist(), strict=True):
             if text not in missing:
                 found[text] += times

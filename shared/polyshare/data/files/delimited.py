@@ -18,9 +18,10 @@ import pyarrow.csv
 from polyshare.data.cells import numbers
 from polyshare.data.files import grid, header
 from polyshare.data.files.charsets import Text
+from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
-from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, columns_of, key
+from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, columns_of
 
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 _SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells

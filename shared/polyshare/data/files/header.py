@@ -12,9 +12,10 @@ from typing import Literal
 
 from polyshare.data.cells import dates, numbers, words
 from polyshare.data.files import numeric_header, row_names
+from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, counted
-from polyshare.data.table import Row, check_size, key
+from polyshare.data.table import Row, check_size
 
 ROWS = 200  # the first rows of a file, which are examined
 FEW = 10  # in a table with fewer rows, no row is taken for units or a footnote
@@ -293,12 +294,19 @@ class _Sample:
             return False
         if not self.typed:
             return len(set(row)) > self.used / 2 and not any(map(_EMAIL_OR_ID.search, row))
-        if self._numbers_are_names(at):
+        if self._is_above_saved_index(row) or self._numbers_are_names(at):
             return True
         is_only_exception = self._has_only_new_categories(row) and all(self._singles(one) == 1 for one in recurs)
         if self._texts(at) or is_only_exception:
             raise Unreadable(f"{self.file}, line {self.lines[at]} can be a header or a row. Choose with {_ADVICE}")
         return False
+
+    def _is_above_saved_index(self, row: list[str]) -> bool:
+        """Whether a row has names for all columns but the first ones, which have no other gap. pandas saves that."""
+        index = list(itertools.takewhile(lambda column: not row[column], range(self.width)))
+        if not index or any(_kind(cell) != "text" for cell in row[len(index) :]):
+            return False
+        return all(other[column] for other in self.full if other != row for column in index)
 
     def _numbers_are_names(self, at: int) -> bool:
         row = self.rows[at]

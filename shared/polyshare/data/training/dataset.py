@@ -18,7 +18,7 @@ from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.options import TRAINING, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
-from polyshare.data.training import inference, pitfalls, samples, splitting, target
+from polyshare.data.training import codes, inference, pitfalls, samples, splitting, target
 from polyshare.data.training.folds import Split
 from polyshare.data.training.inference import joined
 from polyshare.data.training.rows import Encoded, Rows, fingerprints, with_words
@@ -208,7 +208,7 @@ class Dataset:
         numbers = pitfalls.number_columns(used, x)
         if y.dtype.kind != "U":
             numbers[tables.target.name] = y
-        pitfalls.check_codes(numbers, self._options.missing or (), self.report)
+        codes.check(tables.tables["train"], numbers, tables.options, self.report)
         time = split.time.column if split.time else None
         pitfalls.check_giveaways(used, x, y, self.report, classifies=classifies, time=time)
         return split

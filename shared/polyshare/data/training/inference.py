@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import cache
 
 import numpy as np
@@ -22,7 +23,7 @@ from polyshare.data.table import Table
 
 MAX_CATEGORIES = 40  # per column, the most frequent
 _MIN_REPEATS = 4  # with over MAX_CATEGORIES texts, a column is left out unless they occur this often on average
-_MIN_ROWS = 20  # a smaller table doesn't show that a text is rare, or that a column counts the rows
+_MIN_ROWS = 20  # a smaller table doesn't show that a text is rare
 # Codes are categories of which some look like numbers: 1, 2, 3+.
 _MAX_CODES = 12  # different numbers
 _CODE_REPEATS = 3  # the least average count of each text, unless all numbers are whole
@@ -35,15 +36,16 @@ _DATE_TABLES, _DATE_TEXTS = 20, 50  # the tables, and the different texts of eac
 _CYCLES = {"hour": 4, "weekday": 3, "month": 2}  # the most waves per day, week and year
 _MIN_SPANS = {"hour": 1, "weekday": 6, "month": 330}  # days; a cycle that the data don't go round would mislead
 _MIN_MONTH = 28  # days
-_UNIQUE_SHARE = 0.9  # the least share of different values in an identifier
 _MEDIAN_OF = 10_000  # evenly spaced rows of a column without gaps
-IDENTIFIER = re.compile(
-    r"(?i:(.*[\W_])?id|identifier|obs|index|idx|row[\W_]?(names?|number|no)?|n[or]\.?|#)|.*[a-z]I[dD]"
-)
+_DIGIT_DATES = [(1900_00_00 * unit, 2100_00_00 * unit) for unit in (1, 1e2, 1e4, 1e6)]  # with hours, minutes, seconds
+_MIN_DIGIT_DATES = 5  # different ones; fewer numbers can be dates by chance
+
+# Returns those of the features to leave out. It gets the values of each column of numbers in each table.
+Unwanted = Callable[[Encoding, dict[str, list[np.ndarray]]], Collection[str]]
 
 
 def infer(
-    tables: Sequence[Table], names: Sequence[str], options: Options, report: Report, *, fill: bool
+    tables: Sequence[Table], names: Sequence[str], options: Options, report: Report, unwanted: Unwanted, *, fill: bool
 ) -> tuple[Encoding, np.ndarray]:
     """An encoding of these columns, and X. `fill` gives missing numbers their median, for models that need that."""
     rooms = [np.empty((len(table), len(names)), order="F") for table in tables]  # X, if all columns are numbers
@@ -57,10 +59,15 @@ def infer(
         lambda: date_order(tables, [name for name in names if has_dates(tables, name, options)], options)
     )
     found: Encoding = []
+    numeric = {}
     for name, columns in zip(names, parsed, strict=True):
-        if is_numeric(tables, name, columns, options, report):
-            found += _number(tables, name, columns, options, report, fill=fill, alone=len(names) == 1)
-        elif name in map(tables[0].find, options.categories):
+        is_stated = name in map(tables[0].find, (*options.numbers, *options.categories))
+        if not is_stated and has_digit_dates(tables, name, columns[0].values[:_DATE_TEXTS], options):
+            found += _date(tables, name, common_order, options)
+        elif is_numeric(tables, name, columns, options, report):
+            found += _number(name, columns, report, fill=fill)
+            numeric[name] = [one.values for one in columns]
+        elif is_stated:
             found += _categories(tables, name, options, report)
         elif has_dates(tables, name, options):
             found += _date(tables, name, common_order, options)
@@ -69,6 +76,8 @@ def infer(
             found += _time_of_day(tables, name)
         else:
             found += _categories(tables, name, options, report)
+    left_out = unwanted(found, numeric)
+    found = [one for one in found if one["column"] not in left_out]
     if not found:
         return found, np.empty((sum(map(len, tables)), 0))
     by_table = (dict(zip(names, columns, strict=True)) for columns in zip(*parsed, strict=True))
@@ -99,12 +108,13 @@ def _looks_numeric(
     values = joined([one.values for one in columns])
     with_texts = [(table, one) for table, one in zip(tables, columns, strict=True) if len(one.others)]
     if not with_texts:  # "none" and "unknown" alone are categories
-        return not np.isnan(values).all() or len(words.count((table.columns[name] for table in tables), options)) < 2
+        return not np.isnan(values).all() or len(words.count(tables, name, options)) < 2
     values = values[~np.isnan(values)]
     if not len(values):
         return False
     others = sum(len(one.others) for one in columns)
-    texts = words.count((table.columns[name].take(one.others) for table, one in with_texts), options)
+    only_texts = [replace(table, columns={name: table.columns[name].take(one.others)}) for table, one in with_texts]
+    texts = words.count(only_texts, name, options)
     if _are_mistakes(values, others, len(texts)):
         return True
     if others <= _TEXTS_PER_NUMBER * len(values) and not any(one.unit for one in columns):
@@ -118,7 +128,7 @@ def _looks_numeric(
 
 def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:
     """Whether most of a column's different texts are dates."""
-    absent = words.missing_values(options)
+    absent = words.missing_values(options.for_column(name))
     heads = [table.columns[name].unique()[:_DATE_TEXTS].to_pylist() for table in tables[:_DATE_TABLES]]
     sample = [text for head in heads for one in head if (text := str(one).strip()).lower() not in absent]
     if all(re.fullmatch(r"\d{4}[-/]\d\d", text) and (int(text[2:4]) + 1) % 100 == int(text[5:]) for text in sample):
@@ -126,15 +136,24 @@ def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:
     return sum(dates.looks_like(text) and not text.isdecimal() for text in sample) * 2 > len(sample)
 
 
+def has_digit_dates(tables: Sequence[Table], name: str, first: np.ndarray, options: Options) -> bool:
+    """Whether all numbers of a column are dates such as 20240131 or 202401311730. `first` are some of these numbers."""
+    low, high = np.fmin.reduce(first, initial=np.inf), np.fmax.reduce(first, initial=-np.inf)
+    if not any(start <= low <= high < end for start, end in _DIGIT_DATES):
+        return False
+    columns = [dates.read(table, name, options) for table in tables]
+    if any(np.any(np.isnan(one.days["ymd"]) & ~one.missing) for one in columns):
+        return False
+    return len(words.count(tables, name, options)) >= _MIN_DIGIT_DATES
+
+
 def has_times(tables: Sequence[Table], name: str, options: Options) -> bool:
     """Whether all of a column's values are times of day."""
     heads = [table.columns[name][:_DATE_TEXTS] for table in tables[:_DATE_TABLES]]
     if all(np.isnan(times.alone(head)).all() for head in heads):
         return False
-    absent = words.missing_values(options)
-    texts = [
-        text for text in words.count((table.columns[name] for table in tables), options) if text.lower() not in absent
-    ]
+    absent = words.missing_values(options.for_column(name))
+    texts = [text for text in words.count(tables, name, options) if text.lower() not in absent]
     return not np.isnan(times.alone(pa.chunked_array([texts], pa.string()))).any()
 
 
@@ -158,29 +177,12 @@ def _are_mistakes(values: np.ndarray, texts: int, different: int) -> bool:
     return different <= _MAX_MISSING_WORDS and texts <= _MISSING_PER_NUMBER * len(values)
 
 
-def _number(
-    tables: Sequence[Table],
-    name: str,
-    columns: Sequence[Numbers],
-    options: Options,
-    report: Report,
-    *,
-    fill: bool,
-    alone: bool,
-) -> Encoding:
+def _number(name: str, columns: Sequence[Numbers], report: Report, *, fill: bool) -> Encoding:
     values = joined([one.values for one in columns])
     finite = np.isfinite(values)
     if np.isnan(values).all():
         report.add("left out", f"column {name!r} has no values")
         return []
-    if not alone and name not in map(tables[0].find, options.numbers):
-        if _is_index(tables[0], name, columns):
-            report.add(
-                "left out", f"column {name!r} is a row number or an identifier (--param numbers={as_typed(name)})"
-            )
-            return []
-        if len(values) >= _MIN_ROWS and values[-1] - values[0] == len(values) - 1 and np.all(np.diff(values) == 1):
-            report.warn(f"column {name!r} counts the rows, and is used as a feature (--param drop={as_typed(name)})")
     feature: Feature = {"column": name}
     if unit := next((one.unit for one in columns if one.unit), ""):
         feature["unit"] = unit
@@ -188,16 +190,6 @@ def _number(
         sample = values[:: len(values) // _MEDIAN_OF + 1] if finite.all() else values[finite]
         feature["missing"] = float(np.median(sample))
     return [feature]
-
-
-def _is_index(table: Table, name: str, columns: Sequence[Numbers]) -> bool:
-    if name not in table.unnamed and not IDENTIFIER.fullmatch(name):
-        return False
-    if not all(np.all(one.values == np.floor(one.values)) for one in columns):
-        return False
-    if name in table.unnamed and name == next(iter(table.columns)):
-        return True
-    return all(len(np.unique(one.values)) >= _UNIQUE_SHARE * len(one.values) for one in columns)
 
 
 def _date(tables: Sequence[Table], name: str, common_order: Callable[[], str | None], options: Options) -> Encoding:
@@ -235,11 +227,11 @@ def _waves(name: str, cycle: str, days: np.ndarray) -> Encoding:
 
 
 def _orders(tables: Sequence[Table], names: Sequence[str], options: Options) -> list[str]:
-    return dates.orders([dates.read(table.columns[name], options) for table in tables for name in names])
+    return dates.orders([dates.read(table, name, options) for table in tables for name in names])
 
 
 def _categories(tables: Sequence[Table], name: str, options: Options, report: Report) -> Encoding:
-    counts = words.count((table.columns[name] for table in tables), options)
+    counts = words.count(tables, name, options)
     if not counts:
         report.add("left out", f"column {name!r} has no values")
         return []

@@ -11,7 +11,7 @@ from polyshare.data.encoding import Encoding
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed
 from polyshare.data.table import Table
-from polyshare.data.training import keys
+from polyshare.data.training import groups, keys, time_column
 from polyshare.data.training.folds import Key, Split, latest
 from polyshare.data.training.neighbours import Neighbours
 
@@ -34,7 +34,7 @@ def without_table(options: Options, rows: int) -> Split:
 class Chooser:
     """Chooses from the `tables` by split, of which `names` are all columns but the target. Raises Unreadable.
 
-    `group` is the column of groups, if a parameter or its name shows it. It is known before the features are made.
+    `group` is the column of groups, if a parameter or `groups.find_named` finds one, before the features are made.
     """
 
     def __init__(
@@ -44,9 +44,9 @@ class Chooser:
         self._held_out = {split: found for split, found in tables.items() if split != "train"}
         self._is_stated = bool(options.time or options.group or options.split)
         self.group = self._tables[0].need(options.group) if options.group else None
-        self._named_groups = keys.find_groups(self._tables, names, options)
-        if self._named_groups and not self._is_stated:
-            self.group = self._named_groups[0].column
+        self._named = groups.find_named(self._tables, names, options)
+        if self._named.confirmed and not self._is_stated:
+            self.group = self._named.confirmed[0].column
 
     def choose(self, encoding: Encoding, x: np.ndarray, y: np.ndarray, *, classifies: bool) -> Split:
         """`x` has the first features of `encoding`."""
@@ -60,7 +60,7 @@ class Chooser:
         if self._is_stated:
             time = self._stated_time(orders)
         else:
-            time = keys.find_time(self._tables, others, self._options, orders)
+            time = time_column.find(self._tables, others, self._options, orders)
         order = np.argsort(time.values, kind="stable") if time else np.arange(len(y))
         neighbours = Neighbours(x, y, columns, order, classifies=classifies)
         for split, tables in self._held_out.items():
@@ -102,17 +102,18 @@ class Chooser:
         """Name the groups that the split doesn't keep together. If a parameter decided that, it is only a notice."""
         chosen = self._groups()
         tell = self._report.notice if self._is_stated else self._report.warn
-        for other in self._named_groups:
-            if chosen is None or not keys.is_part_of(other, chosen):
-                advice = f"for new ones, use --param group={as_typed(other.column)}"
-                tell(f"the score holds only for a known {other.column!r}; {advice}")
+        for columns, add in (self._named.confirmed, tell), (self._named.doubtful, self._report.notice):
+            for other in columns:
+                if chosen is None or not groups.is_part_of(other, chosen):
+                    advice = f"for new ones, use --param group={as_typed(other.column)}"
+                    add(f"the score holds only for a known {other.column!r}; {advice}")
 
     def _check_groups_of(self, split: str, tables: Sequence[Table]) -> None:
         """Warn if the user's own validation or test rows share their groups with the training rows."""
         if self.group is None:
             return
-        groups = keys.groups_of(keys.column([*self._tables, *tables], self.group), self._options)
-        trained, held_out = np.split(groups, [sum(map(len, self._tables))])
+        numbered = keys.groups_of([*self._tables, *tables], self.group, self._options)
+        trained, held_out = np.split(numbered, [sum(map(len, self._tables))])
         if shared := int(np.isin(held_out, trained).sum()):
             self._report.warn(
                 f"{shared:,} of {len(held_out):,} {split} rows share their {self.group!r} with training rows, so "
@@ -128,23 +129,24 @@ class Chooser:
                 f"may be too high for later rows. Without {split} files, the latest rows are held out"
             )
 
-    def _check_known_groups(self, time: Key, groups: Key) -> None:
+    def _check_known_groups(self, time: Key, resembling: Key) -> None:
         """Warn if most of the latest rows belong to groups that the model has learnt."""
         late = latest(time.values)
-        if np.isin(groups.values[late], groups.values[~late]).mean() > 1 / 2:
+        name = resembling.column
+        if np.isin(resembling.values[late], resembling.values[~late]).mean() > 1 / 2:
             self._report.warn(
-                f"rows with the same {groups.column!r} resemble each other, so the score may be too high for a new "
-                f"one. Use --param group={as_typed(groups.column)}, or time={as_typed(time.column)} if the model will "
+                f"rows with the same {name!r} resemble each other, so the score may be too high for a new "
+                f"one. Use --param group={as_typed(name)}, or time={as_typed(time.column)} if the model will "
                 "meet only the same ones"
             )
 
     def _groups(self) -> Key | None:
         if self.group is None:
             return None
-        groups = keys.groups_of(keys.column(self._tables, self.group), self._options)
-        if not groups.any():
+        numbered = keys.groups_of(self._tables, self.group, self._options)
+        if not numbered.any():
             raise Unreadable(f"all rows have the same {self.group!r}: the parameter group needs two or more groups")
-        return Key(groups, self.group)
+        return Key(numbered, self.group)
 
     def _stated_time(self, orders: dict[str, str]) -> Key | None:
         if not self._options.time:
@@ -170,13 +172,13 @@ class Chooser:
         """The column whose groups of rows give away each other's labels most, if there is one."""
         leaks: dict[str, float] = {}
         for name in self._names[:_MAX_COLUMNS]:
-            groups = keys.possible_groups(self._tables, name, neighbours.rows, self._options)
-            if groups is not None and len(leaks) < _MAX_CANDIDATES:
-                leaks[name] = neighbours.leak_in_groups(groups, name)
+            numbered = groups.possible(self._tables, name, neighbours.rows, self._options)
+            if numbered is not None and len(leaks) < _MAX_CANDIDATES:
+                leaks[name] = neighbours.leak_in_groups(numbered, name)
         if not any(leaks.values()):
             return None
         name = max(leaks, key=lambda one: leaks[one])
-        return Key(keys.groups_of(keys.column(self._tables, name), self._options), name)
+        return Key(keys.groups_of(self._tables, name, self._options), name)
 
 
 def _blocks(rows: int) -> Key:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 import numpy as np
 
@@ -17,9 +18,9 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed, listed
 from polyshare.data.table import Table
-from polyshare.data.training import inference, target_column, vocabulary
+from polyshare.data.training import identifiers, inference, target_column, time_column, vocabulary
 from polyshare.data.training.splitting import Chooser
-from polyshare.data.training.target import Target
+from polyshare.data.training.target import Target, has_classes
 
 _MIN_SUMMED = 11  # values in a column, with their sum; fewer can add up by chance
 _SUM_TOLERANCE = 1e-6  # relative
@@ -108,13 +109,42 @@ class Tables:
         tables = self.tables["train"]
         texts = [name for name in self._features if vocabulary.is_free_text(tables, name, self.options)]
         others = [name for name in self._features if name not in texts]
-        plain, x = inference.infer(tables, others, self.options, self.report, fill=fill)
+        unwanted = partial(self._identifiers, has_texts=bool(texts))
+        plain, x = inference.infer(tables, others, self.options, self.report, unwanted, fill=fill)
         words = vocabulary.infer(tables, texts, self.report, sparse=sparse)
         if not plain and not words:
             reasons = [text for topic, text in self.report.lines if topic == "left out"]
             why = f"left out: {'; '.join(reasons[-5:])}"
             raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
         return plain, words, x
+
+    def _identifiers(self, found: Encoding, values: dict[str, list[np.ndarray]], *, has_texts: bool) -> set[str]:
+        """The columns of numbers that only identify rows. A table's only possible feature is never one of them."""
+        tables, used = self.tables["train"], set(encoding.columns_of(found))
+        stated = set(map(tables[0].find, self.options.numbers))
+        values = {name: columns for name, columns in values.items() if name in used and name not in stated}
+        if len(self._features) == 1:
+            return set()
+        named = {name for name, columns in values.items() if identifiers.is_named(tables[0], name, columns)}
+        counters = {name for name, columns in values.items() if name not in named and self._is_counter(name, columns)}
+        left_out = named | counters if has_texts or used - named - counters else named
+        for name in filter(left_out.__contains__, values):
+            advice = f"--param numbers={as_typed(name)}"
+            self.report.add("left out", f"column {name!r} is a row number or an identifier ({advice})")
+        return left_out
+
+    def _is_counter(self, name: str, columns: list[np.ndarray]) -> bool:
+        """Whether a column counts the rows, and is neither their time nor a quantity that the target follows."""
+        if not identifiers.counts(columns):
+            return False
+        if time_column.has_time_name(name) or name == self.tables["train"][0].find(self.options.time or ""):
+            return False
+        labels = inference.joined(self.labels["train"])
+        if not has_classes(labels) and identifiers.has_trend(columns, labels):
+            advice = f"--param drop={as_typed(name)}"
+            self.report.warn(f"column {name!r} counts the rows, and is used as a feature ({advice})")
+            return False
+        return True
 
     def _without_group(self, names: list[str]) -> list[str]:
         """The group is no feature, because the model is validated for groups that it doesn't know."""

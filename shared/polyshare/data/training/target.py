@@ -39,7 +39,7 @@ class Target:
             if all(np.isnan(one.values).all() for one in columns):
                 raise Unreadable(f"the target {name!r} of {tables[0].file} has no values: {_ADVICE}")
             return cls(name, None, next((one.unit for one in columns if one.unit), ""))
-        counts = words.count((table.columns[name] for table in tables), options)
+        counts = words.count(tables, name, options)
         if name in map(tables[0].find, options.categories):
             return cls(name, sorted(counts))
         if len(counts) > max(_FEW_TEXTS, counts.total() / 2):
@@ -57,7 +57,8 @@ class Target:
             missing = ~np.isfinite(labels)
         else:
             texts, codes = words.read(table.columns[name])
-            positions, absent = words.positions(texts, self.classes), words.missing_texts(options)
+            positions = words.positions(texts, self.classes)
+            absent = words.missing_texts(options.for_column(name))
             spelled = [self.classes[at] if at >= 0 else text[:200] for text, at in zip(texts, positions, strict=True)]
             labels, missing = np.array(spelled)[codes], np.array([text in absent for text in texts])[codes]
         rows = np.flatnonzero(missing)
@@ -124,7 +125,7 @@ def _are_names(tables: Sequence[Table], name: str, columns: Sequence[numbers.Num
     has_unit, gaps = any(one.unit for one in columns), np.isnan(values)
     if name in map(tables[0].find, options.numbers) or not (has_unit or gaps.any()) or not has_classes(values[~gaps]):
         return False
-    counts = words.count((table.columns[name] for table in tables), options)
+    counts = words.count(tables, name, options)
     return has_unit or (counts["None"] + counts["none"]) / len(values) > _MANY_NONE
 
 

@@ -7,9 +7,10 @@ from contextlib import suppress
 
 from polyshare.data.files import formats
 from polyshare.data.files.sources import Source
+from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed
-from polyshare.data.table import Table, key
+from polyshare.data.table import Table
 from polyshare.data.training import vocabulary
 
 _TARGET_NAMES = ("target", "label", "labels", "class", "outcome")

@@ -13,9 +13,10 @@ import pyarrow.compute as pc
 from polyshare.data import encoding
 from polyshare.data.cells import prose, words
 from polyshare.data.encoding import Encoding
+from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report
-from polyshare.data.table import Table, key, texts
+from polyshare.data.table import Table, texts
 from polyshare.data.training import inference
 
 MAX_WORDS = 10_000  # of all columns together
@@ -38,7 +39,7 @@ def is_free_text(tables: Sequence[Table], name: str, options: Options) -> bool:
     heads = [table.columns[name][: _SAMPLE // len(tables) + 1] for table in tables]
     if not any(pc.any(pc.match_substring_regex(texts(head), _MAY_BE_PROSE)).as_py() for head in heads):
         return False
-    different = list(words.count((table.columns[name] for table in tables), options))
+    different = list(words.count(tables, name, options))
     if len(different) <= inference.MAX_CATEGORIES:
         return False
     lengths = [len(_WORD.findall(text[:200])) for text in different[:: len(different) // _SAMPLE + 1]]

@@ -109,7 +109,7 @@ def _missing(
     elif are_numbers:
         missing[column.others] = False
     else:
-        absent = words.missing_texts(options)
+        absent = words.missing_texts(options.for_column(name))
         missing = np.array([text in absent for text in found], bool)[codes]
     is_class = np.array([bool(text) and text in classes for text in found], bool)
     return np.asarray(missing & ~is_class[codes])

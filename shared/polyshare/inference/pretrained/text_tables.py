@@ -17,9 +17,10 @@ import pyarrow as pa
 from polyshare.data.files import charsets, delimited, formats, parts
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
+from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
-from polyshare.data.table import Table, as_text, key, texts
+from polyshare.data.table import Table, as_text, texts
 
 _PAIRS = (
     ("question", "context"), ("text", "text_pair"), ("sentence1", "sentence2"), ("premise", "hypothesis"),

@@ -37,7 +37,7 @@ class Trial:
     classes: Sequence[str | float | bool]
     refuses_nan: bool
     numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
-    missing: Sequence[str]  # the training's further words and numbers for a missing value
+    missing: Mapping[str, Sequence[str]]  # by column, the training's further words and numbers for a missing value
 
 
 class _Stated(msgspec.Struct):
@@ -66,14 +66,16 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
     examples = _examples(ports, caller, document, rules)
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
     refuses_nan = rules.get("refuses_nan", False)
-    return Trial(encoding or examples.encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules))
+    encoding = encoding or examples.encoding
+    return Trial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding))
 
 
-def _missing(rules: dict[str, Any]) -> Sequence[str]:
+def _missing(rules: dict[str, Any], encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:
     parameters = (rules.get("reading") or {}).get("parameters", {})
+    options = Options()
     with suppress(Unreadable):
-        return Options.of(parameters).missing or ()
-    return ()
+        options = Options.of(parameters)
+    return {column: options.for_column(column).missing or () for column in {one.column for one in encoding}}
 
 
 def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:

@@ -2,7 +2,7 @@
 import * as ort from "./onnxruntime.mjs";
 
 const root = document.getElementById("trial");
-const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: missingCodes } = JSON.parse(root.dataset.trial);
+const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: codesByColumn } = JSON.parse(root.dataset.trial);
 const status = Object.assign(document.createElement("p"), { role: "status" });
 const say = (textContent, className = "quiet") => Object.assign(status, { textContent, className });
 
@@ -98,6 +98,7 @@ const timeField = (column, features) => {
 
 const numberField = (column, [{ at, unit, missing }]) => {
   const input = make("input", { type: "text" });
+  const missingCodes = codesByColumn[column];
   if (missing !== undefined) input.placeholder = `median: ${Number(missing.toPrecision(6))}`;
   const fill = ({ [at]: cell }) => { input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? ""; };
   const values = () => {

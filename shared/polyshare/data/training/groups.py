@@ -1,0 +1,123 @@
+"""Finds the columns that say to which patient or machine a row belongs.
+
+A name only raises the suspicion: `pump` can hold the number of a pump, its state or its speed. The values decide.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+import numpy as np
+
+from polyshare.data.cells import words
+from polyshare.data.names import key
+from polyshare.data.options import Options
+from polyshare.data.report import Unreadable
+from polyshare.data.table import Table
+from polyshare.data.training import inference, keys
+from polyshare.data.training.folds import Key
+from polyshare.data.training.identifiers import ID_NAME
+from polyshare.data.training.neighbours import ranks
+
+_PEOPLE = "patient|subject|participant"
+_THINGS = "person|user|customer|animal|machine|device|unit|engine|motor|pump|turbine|battery|sensor|meter|station"
+_CATEGORIES = "asset|site|batch|run|session"  # unless they are numbered
+_IDENTIFIED = re.compile(rf"({_PEOPLE}|{_THINGS}|{_CATEGORIES})(id|no|nr|number|name|#)|{_PEOPLE}|id|serial(no|number)")
+_PERHAPS_IDENTIFIED = re.compile(_THINGS)
+_CODE = re.compile(r"\d|^.$")  # M-07 or B, unlike a word for a state
+_MIN_GROUPS = 3
+_MIN_PERHAPS_IDENTIFIED = 5  # fewer codes can be levels, such as L1 to L3
+_MIN_OTHER_GROUPS = 8  # fewer words are categories, which the model will meet again
+_MIN_SHARED = 0.25  # the share of rows that repeat an earlier row's group
+_MAX_RUNS = 1.2  # stretches of rows per group
+_MAX_COLUMNS = 12  # that are examined for jumps, at each end of the table
+_MIN_JUMP = 0.25  # in ranks from 0 to 1; unrelated rows differ by a third
+_JUMP_RATIO = 3  # to the steps within a group
+
+
+@dataclass(frozen=True)
+class Named:
+    """Columns with a suspicious name. The values confirm some as groups, and leave a doubt about others."""
+
+    confirmed: list[Key]  # the fewest groups first, so that patients come before their sessions
+    doubtful: list[Key]
+
+
+def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) -> Named:
+    confirmed, doubtful = [], []
+    for name in filter(_is_suspicious, names):
+        groups = keys.groups_of(tables, name, options)
+        numbers = keys.first_numbers(tables[0], name, options)
+        if not _repeat(groups, _MIN_GROUPS) or np.any(numbers != np.floor(numbers)):
+            continue
+        if _IDENTIFIED.fullmatch(key(name)):
+            is_plausible = True
+            least = _MIN_GROUPS if len(numbers) or _are_codes(tables, name, options) else _MIN_OTHER_GROUPS
+        elif len(numbers):
+            is_plausible = _are_together(groups) and _rows_jump_between(groups, tables, name, options)
+            least = _MIN_PERHAPS_IDENTIFIED
+        else:
+            is_plausible = _are_codes(tables, name, options)
+            least = _MIN_PERHAPS_IDENTIFIED
+        if is_plausible and _repeat(groups, least):
+            confirmed.append(Key(groups, name))
+        elif is_plausible:
+            doubtful.append(Key(groups, name))
+    return Named(sorted(confirmed, key=lambda one: one.values.max()), doubtful)
+
+
+def possible(tables: Sequence[Table], name: str, rows: np.ndarray, options: Options) -> np.ndarray | None:
+    """The groups of these rows, if the column is more like an identifier than like a measurement or a category."""
+    numbers = keys.first_numbers(tables[0], name, options)
+    if np.any(numbers != np.floor(numbers)):
+        return None
+    groups = keys.groups_of(tables, name, options, rows)
+    if not _repeat(groups, _MIN_OTHER_GROUPS):
+        return None
+    if ID_NAME.fullmatch(name) or _are_together(groups[np.argsort(rows)]):
+        return groups
+    if len(numbers):
+        return None
+    has_many_texts = np.sum(np.bincount(groups) > 1) > inference.MAX_CATEGORIES
+    return groups if has_many_texts or _is_suspicious(name) else None
+
+
+def is_part_of(inner: Key, outer: Key) -> bool:
+    """Whether each of the `inner` groups lies within one of the `outer` groups."""
+    pairs = np.unique(inner.values * (outer.values.max() + 1) + outer.values)
+    return len(pairs) == len(np.unique(inner.values))
+
+
+def _is_suspicious(name: str) -> bool:
+    return bool(_IDENTIFIED.fullmatch(key(name)) or _PERHAPS_IDENTIFIED.fullmatch(key(name)))
+
+
+def _are_codes(tables: Sequence[Table], name: str, options: Options) -> bool:
+    different = words.count(tables, name, options)
+    return sum(_CODE.search(text) is not None for text in different) > len(different) / 2
+
+
+def _repeat(groups: np.ndarray, least: int) -> bool:
+    """Whether there are enough groups, and enough rows that share theirs."""
+    sizes = np.bincount(groups)
+    return bool(np.sum(sizes > 1) >= least and 1 - np.count_nonzero(sizes) / len(groups) >= _MIN_SHARED)
+
+
+def _are_together(groups: np.ndarray) -> bool:
+    """Whether the rows of each group follow each other, apart from a few exceptions."""
+    return bool(np.count_nonzero(np.diff(groups)) < _MAX_RUNS * len(np.unique(groups)))
+
+
+def _rows_jump_between(groups: np.ndarray, tables: Sequence[Table], name: str, options: Options) -> bool:
+    """Whether another column jumps where a new group starts. Beside a falling percentage, none does."""
+    is_start = np.diff(groups) != 0
+    others = [other for other in tables[0].columns if other != name]
+    for other in dict.fromkeys(others[:_MAX_COLUMNS] + others[-_MAX_COLUMNS:]):
+        with suppress(Unreadable):  # it has texts
+            steps = np.abs(np.diff(ranks(keys.times_of(tables, other, options))))
+            if steps[is_start].mean() >= max(_MIN_JUMP, _JUMP_RATIO * steps[~is_start].mean()):
+                return True
+    return False

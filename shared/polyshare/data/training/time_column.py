@@ -1,0 +1,78 @@
+"""Finds the column that says when each row was recorded."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+
+import numpy as np
+
+from polyshare.data.names import key
+from polyshare.data.options import Options
+from polyshare.data.report import Unreadable
+from polyshare.data.table import Table
+from polyshare.data.training import keys
+from polyshare.data.training.folds import Key
+from polyshare.data.training.neighbours import is_sorted
+
+_TIME_NAME = re.compile(
+    r"(unix|epoch|utc|local|elapsed)?(time|timestamp|datetime|date|ts|epoch|year|yr|week|day|period|quarter|step|zeit|datum)"
+    r"([(\[]?(s|ms|sec|seconds|min|h|utc|index|id|num|no)[)\]]?)?"
+)
+_MENTIONS_TIME = re.compile(r"time|date|stamp")
+_BIRTH = re.compile(r"birth|born|^dob$|geburt|naissance|nacimiento|expir")
+_MIN_TIMES = 5  # different ones
+_MAX_MISSING_TIMES = 0.1
+_YEARS = 1800, 2100
+_DAYS = 1800_00_00, 2100_00_00  # such as 20240131
+_UNIX_TIMES = [(5e8 * unit, 4e9 * unit) for unit in (1, 1e3, 1e6, 1e9)]  # 1985 to 2096, in seconds to nanoseconds
+_ONE_WAY = 0.8  # the share of steps in one direction among years that are sorted within each country or the like
+
+
+def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders: dict[str, str]) -> Key | None:
+    """The column that best tells when rows were recorded. `orders` has those of day and month."""
+    found: dict[tuple[bool, bool, int], Key] = {}  # the first column of each rank
+    for name in names:
+        has_dates = keys.has_dates(tables, name, options)
+        if has_dates or has_time_name(name) or _are_unix_times(keys.first_numbers(tables[0], name, options)):
+            with suppress(Unreadable):
+                values = keys.times_of(tables, name, options, orders.get(name))
+                if _are_times(values, name, has_dates=has_dates):
+                    rank = is_sorted(values), has_dates, len(np.unique(values))
+                    found.setdefault(rank, Key(values, name))
+    return found[max(found)] if found else None
+
+
+def has_time_name(name: str) -> bool:
+    return _TIME_NAME.fullmatch(key(name)) is not None
+
+
+def _are_times(values: np.ndarray, name: str, *, has_dates: bool) -> bool:
+    """Years in no order don't count: they are more likely those of a car or a house. Nor do birthdays."""
+    known = values[~np.isnan(values)]
+    if len(known) < (1 - _MAX_MISSING_TIMES) * len(values) or len(np.unique(known)) < _MIN_TIMES:
+        return False
+    if _BIRTH.search(key(name)):
+        return has_dates and is_sorted(known)
+    if has_dates:
+        return True
+    if _are_unix_times(known):
+        return _goes_one_way(known) or has_time_name(name) or _MENTIONS_TIME.search(key(name)) is not None
+    if not has_time_name(name):
+        return False
+    return is_sorted(known) or _is_within(known, *_DAYS) or (_is_within(known, *_YEARS) and _goes_one_way(known))
+
+
+def _are_unix_times(values: np.ndarray) -> bool:
+    return len(values) > 0 and any(_is_within(values, *bounds) for bounds in _UNIX_TIMES)
+
+
+def _goes_one_way(values: np.ndarray) -> bool:
+    steps = np.sign(np.diff(values))
+    most_in_one_direction = max(np.sum(steps > 0), np.sum(steps < 0))
+    return bool(most_in_one_direction >= _ONE_WAY * np.count_nonzero(steps))
+
+
+def _is_within(values: np.ndarray, low: float, high: float) -> bool:
+    return bool(low <= values.min() and values.max() <= high)
