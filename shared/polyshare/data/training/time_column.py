@@ -14,6 +14,7 @@ from polyshare.data.report import Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import keys
 from polyshare.data.training.folds import Key
+from polyshare.data.training.identifiers import ID_NAME
 from polyshare.data.training.neighbours import is_sorted
 
 _TIME_NAME = re.compile(
@@ -26,7 +27,7 @@ _MIN_TIMES = 5  # different ones
 _MAX_MISSING_TIMES = 0.1
 _YEARS = 1800, 2100
 _DAYS = 1800_00_00, 2100_00_00  # such as 20240131
-_UNIX_TIMES = [(5e8 * unit, 4e9 * unit) for unit in (1, 1e3, 1e6, 1e9)]  # 1985 to 2096, in seconds to nanoseconds
+_UNIX_TIMES = [(5e8 * unit, 2.5e9 * unit) for unit in (1, 1e3, 1e6, 1e9)]  # 1985 to 2049, in seconds to nanoseconds
 _ONE_WAY = 0.8  # the share of steps in one direction among years that are sorted within each country or the like
 
 
@@ -57,7 +58,7 @@ def _are_times(values: np.ndarray, name: str, *, has_dates: bool) -> bool:
         return has_dates and is_sorted(known)
     if has_dates:
         return True
-    if _are_unix_times(known):
+    if _are_unix_times(known) and not ID_NAME.fullmatch(name):
         return _goes_one_way(known) or has_time_name(name) or _MENTIONS_TIME.search(key(name)) is not None
     if not has_time_name(name):
         return False
