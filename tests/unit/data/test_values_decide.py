@@ -189,3 +189,12 @@ def test_unix_times_of_a_log_are_its_time_under_any_name(unit, tmp_path):
     frame = drift()
     frame["at"] = (frame["at"] - pd.Timestamp(0)) // pd.Timedelta(1, unit)
     assert trained(tmp_path, frame)[1].time.column == "at"
+
+
+def test_year_month_and_day_together_are_the_time_of_a_log(tmp_path):
+    frame = drift()
+    at = frame.pop("at").dt
+    frame = pd.concat([pd.DataFrame({"Year": at.year, "Month": at.month, "Day": at.day}), frame], axis=1)
+    [fold] = trained(tmp_path, frame)[1].folds(frame.y.to_numpy(), cross_validate=True)
+    assert fold.held_out.tolist() == list(range(480, 600))
+    assert trained(tmp_path, frame.sample(frac=1, random_state=0))[1].time is None

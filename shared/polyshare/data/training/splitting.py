@@ -78,6 +78,8 @@ class Chooser:
             return self._both(time)
         if self.group:
             return Split("that column tells who or what was recorded", groups=self._groups())
+        if not time and (of_parts := time_column.of_parts(self._tables, self._options)):
+            return Split("the year and the month show that they are the latest", time=of_parts)
         resembling = self._resembling_groups(neighbours)
         if time:
             if resembling:

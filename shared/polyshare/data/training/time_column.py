@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Sequence
 from contextlib import suppress
@@ -23,6 +24,7 @@ _TIME_NAME = re.compile(
 )
 _MENTIONS_TIME = re.compile(r"time|date|stamp")
 _BIRTH = re.compile(r"birth|born|^dob$|geburt|naissance|nacimiento|expir")
+_PARTS, _PART_BASE = ("year", "month", "day", "hour", "minute"), 100
 _MIN_TIMES = 5  # different ones
 _MAX_MISSING_TIMES = 0.1
 _YEARS = 1800, 2100
@@ -43,6 +45,21 @@ def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders
                     rank = is_sorted(values), has_dates, len(np.unique(values))
                     found.setdefault(rank, Key(values, name))
     return found[max(found)] if found else None
+
+
+def of_parts(tables: Sequence[Table], options: Options) -> Key | None:
+    """The time of a log whose columns year, month and perhaps day and hour rise together from row to row."""
+    values = np.zeros(sum(map(len, tables)))
+    names = list(itertools.takewhile(tables[0].find, _PARTS))
+    if len(names) < 2:
+        return None
+    try:
+        for name in names:
+            values = values * _PART_BASE + keys.times_of(tables, name, options)
+    except Unreadable:
+        return None
+    is_log = np.all(np.diff(values) >= 0) and len(np.unique(values)) >= _MIN_TIMES
+    return Key(values) if is_log else None
 
 
 def has_time_name(name: str) -> bool:
