@@ -100,6 +100,13 @@ def class_weights(y: np.ndarray, wanted: Any) -> np.ndarray:
     return (len(y) / (len(counts) * counts))[positions] if wanted else np.ones(len(y))
 
 
+def check_variation(estimator: str, x: np.ndarray) -> None:
+    """Raises Refused if all rows are the same, for an estimator that can't be trained on such rows."""
+    is_same = (x == x[0]) | (np.isnan(x) & np.isnan(x[0]))
+    if is_same.all():
+        raise Refused(f"every feature has the same value in all rows, so {estimator} can't learn: add other columns")
+
+
 def _save_report(report: Report) -> None:
     """Write the report, and print its new lines."""
     path = ROOT / "output/data-report.txt"
