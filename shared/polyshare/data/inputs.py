@@ -57,6 +57,7 @@ class Reader:
     report: Report
     labelled: bool = False  # whether a further last column is the target
     texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
+    targets: Sequence[str] = ()  # instead of `target`, if the model has several
 
     @classmethod
     def of(
@@ -72,7 +73,8 @@ class Reader:
         is_numbered = all(map(str.isdecimal, [*encoding.columns_of(features), target or "0"]))
         had_header = reading.get("header", not is_numbered)
         columns, texts = reading.get("columns", []), signature.get("texts") or {}
-        return cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
+        reader = cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
+        return replace(reader, targets=signature.get("targets") or ())
 
     def read(self, source: Source, most: int | None = None) -> Values:
         """The values in a file; of a table at most `most` rows."""
@@ -117,7 +119,10 @@ class Reader:
 
     def trained_columns(self) -> list[str]:
         """The columns of the training data in their order, with the target."""
-        whole = list(self.columns) or [*encoding.columns_of(self.encoding), self.target or "target"]
+        whole = list(self.columns) or [
+            *encoding.columns_of(self.encoding),
+            *(self.targets or [self.target or "target"]),
+        ]
         if not self.columns and all(map(str.isdecimal, whole)):  # format 2 doesn't list the columns
             return [str(at) for at in range(max(map(int, whole)) + 1)]
         return whole
@@ -213,7 +218,8 @@ class Reader:
         target = None
         if self.target and (table.has_header or len(table.columns) != wanted):
             target = table.find(self.target)
-        names = [name for name in table.columns if name != target]
+        labels = {target, *map(table.find, self.targets)}
+        names = [name for name in table.columns if name not in labels]
         if len(names) != wanted:
             names = [name for name in names if name not in table.unnamed]
         if self.labelled and target is None and len(names) - 1 == wanted:
@@ -243,7 +249,7 @@ class Reader:
         return Values(arrays, table, origins)
 
     def _ignore(self, table: Table, known: Sequence[str]) -> None:
-        found = set(map(table.find, [*known, self.target or ""]))
+        found = set(map(table.find, [*known, self.target or "", *self.targets]))
         if others := [repr(name) for name in table.columns if name not in found]:
             self.report.add("left out", f"column {listed(others)} of {table.file}, which the model doesn't use")
 

@@ -23,6 +23,7 @@ class Answers:
     notices: list[str] = field(default_factory=list)
     classes: Sequence[Any] = ()
     index: Any = field(default=None, repr=False)  # of the input, if that was a frame of pandas
+    targets: Sequence[str] = ()  # of a model that predicts several
 
     def __len__(self) -> int:
         """The number of rows. Outputs that don't have the same rows count as one."""
@@ -67,9 +68,9 @@ class Answers:
     def _names(self) -> list[str]:
         return sorted(self.outputs, key=lambda name: name != "label")
 
-    def _class_names(self, width: int) -> list[str] | None:
-        """The names of an output's values, if there is one value for each class."""
-        names = list(map(str, self.classes))
+    def _value_names(self, width: int) -> list[str] | None:
+        """The names of an output's values, if there is one value for each class, or for each target."""
+        names = list(map(str, self.classes or self.targets))
         return names if len(names) == len(set(names)) == width else None
 
     def _cells(self, output: np.ndarray) -> list[Any]:
@@ -77,17 +78,17 @@ class Answers:
         if output.shape[1:] == (1,):
             output = output[:, 0]
         rows: list[Any] = _json_values(output)
-        if output.ndim == 2 and (names := self._class_names(output.shape[1])):
+        if output.ndim == 2 and (names := self._value_names(output.shape[1])):
             return [dict(zip(names, row, strict=True)) for row in rows]
         return rows
 
     def _flat(self, name: str) -> list[tuple[str, np.ndarray]]:
-        """The columns of an output with their headers. Several columns are named by class, or else numbered."""
+        """The columns of an output with their headers. Several columns are named by class or target, or numbered."""
         output = self.outputs[name]
         flat = output.reshape(len(output), math.prod(output.shape[1:])).T
         if len(flat) == 1:
             return [(name, flat[0])]
-        ends = self._class_names(len(flat)) or range(len(flat))
+        ends = self._value_names(len(flat)) or range(len(flat))
         return [(f"{name}_{end}", column) for end, column in zip(ends, flat, strict=True)]
 
 

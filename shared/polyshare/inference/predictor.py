@@ -40,6 +40,7 @@ class Predictor:
     columns: dict[str, str]  # the raw columns that it takes: "numbers", "dates", "categories" or "texts"
     takes: str  # "rows", "tensors", "texts", "images" or "sounds"
     classes: list[Any]
+    targets: list[str]  # the names of its answers, if it predicts several targets
 
     def __init__(
         self,
@@ -71,7 +72,7 @@ class Predictor:
             feed, notices = clear
             outputs = self._network.run(feed)
             if first_nan(outputs.values()) is None:
-                return Answers(outputs, notices + self._constant_notices, self.classes)
+                return Answers(outputs, notices + self._constant_notices, self.classes, targets=self.targets)
         report = Totals()
         answers = self._collect(self._batches(data, report, parameters), report)
         return replace(answers, index=data.index) if objects.is_pandas(data) else answers
@@ -116,7 +117,7 @@ class Predictor:
             feed = self._pretrained.made_up()
         else:
             feed = {one.name: self._made_up(one) for one in self.inputs}
-        return Answers(self._network.run(feed), [], self.classes)
+        return Answers(self._network.run(feed), [], self.classes, targets=self.targets)
 
     def notices(self, report: Report) -> list[str]:
         """The lines of a report, and those that hold for every answer of this model."""
@@ -134,6 +135,7 @@ class Predictor:
         reader = self._network.reader(Report(), {})
         self._clear_rows = ClearRows(reader, session.inputs)
         self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
+        self.targets = list(rules.get("targets") or [])
         if self._pretrained is not None:
             self.outputs, self.columns, self.takes = self._pretrained.outputs, {}, f"{self._pretrained.takes[0]}s"
             return
@@ -147,7 +149,7 @@ class Predictor:
             outputs = joined([batch.outputs for batch in batches])
         except MemoryError as error:
             raise Refused("the input needs more memory than there is: pass fewer rows at a time") from error
-        return Answers(outputs, self.notices(report), self.classes)
+        return Answers(outputs, self.notices(report), self.classes, targets=self.targets)
 
     def _batches(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
         if isinstance(data, os.PathLike):

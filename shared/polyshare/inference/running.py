@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -40,7 +41,7 @@ def run(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict
     batches = predictor.stream(
         given, report, request["parameters"], by_token=output.endswith(".npz"), originals=bool(keep)
     )
-    summary = _Summary(session, predictor.classes, keep)
+    summary = _Summary(session, predictor, keep)
     rows = summary.watch(batches)
     if output:
         saving.save(out / output, rows)
@@ -60,8 +61,8 @@ def run(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict
 class _Summary:
     """The sizes and the first values of the answers."""
 
-    def __init__(self, session: ObservedSession, classes: Sequence[Any], keep: Sequence[str]) -> None:
-        self._session, self._classes, self._keep = session, classes, keep
+    def __init__(self, session: ObservedSession, predictor: Predictor, keep: Sequence[str]) -> None:
+        self._session, self._predictor, self._keep = session, predictor, keep
         self.seconds = 0.0
         self.outputs: dict[str, dict[str, Any]] = {}
         self.shown: list[dict[str, str]] = []
@@ -71,7 +72,7 @@ class _Summary:
         origins = None
         for batch in batches:
             self._session.profile()  # only of the first batch: a profile grows with each run
-            answers = Answers(batch.outputs, classes=self._classes)
+            answers = Answers(batch.outputs, classes=self._predictor.classes, targets=self._predictor.targets)
             own, kept = _origins(batch, answers), self._kept(batch, answers)
             origins = list(own) if origins is None else origins
             leading = {unused_name(name, kept): own.get(name, pa.nulls(len(answers))) for name in origins}
@@ -123,7 +124,7 @@ def _shown(rows: saving.Rows, texts: Sequence[str], kept: dict[str, Any], count:
     if not narrow:
         return []
     leading = {"input": np.array(list(map(_abridged, texts[:count])))} | kept if texts else rows.leading
-    first = saving.Rows(Answers(narrow, classes=rows.answers.classes), {k: v[:count] for k, v in leading.items()})
+    first = saving.Rows(replace(rows.answers, outputs=narrow), {k: v[:count] for k, v in leading.items()})
     columns = {name: _cells(column) for name, column in first.columns().items()}
     return [dict(zip(columns, cells, strict=True)) for cells in zip(*columns.values(), strict=True)]
 

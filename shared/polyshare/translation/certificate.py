@@ -117,6 +117,14 @@ class Reading(msgspec.Struct, frozen=True):
     decimal: Literal[".", ","] | None = None
 
 
+class Series(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The columns that order the rows in time. An evaluation compares the model with the previous value."""
+
+    time: str
+    group: str | None = None  # each of its values has a series of its own
+    order: Literal["dmy", "mdy", "ymd"] | None = None  # of the dates in the training data
+
+
 class Processing(msgspec.Struct, frozen=True, omit_defaults=True):
     """How texts, images and sounds become the inputs of a pretrained model, and what its outputs mean."""
 
@@ -195,6 +203,8 @@ class Inputs(msgspec.Struct, frozen=True):
     row_size: int = 0  # numbers in a row's inputs and outputs, if they are so many that batches are small
     differing: list[str] = []  # some inputs without agreement, by their place
     texts: dict[str, list[TextRule]] = {}  # for each column of the inputs that take categories as texts
+    targets: list[str] = []  # instead of `target`, if there are several: in the order of the model's answers
+    series: Series | None = None
 
 
 class Certificate(msgspec.Struct, frozen=True):
@@ -225,6 +235,8 @@ class Certificate(msgspec.Struct, frozen=True):
             "encoding": self.inputs.encoding,
             "texts": self.inputs.texts,
             "target": self.inputs.target,
+            "targets": self.inputs.targets,
+            "series": self.inputs.series,
             "reading": self.inputs.reading,
             "example": self.inputs.example,
             "ranges": {one.name: one.hints.get("range") for one in self.inputs.signature},

@@ -179,7 +179,7 @@ def _inputs(
         onnx_failures=measured.onnx_failures,
         sizes=converted.sizes,
         encoding=converted.encoding(described),
-        target=described.target,
+        target=described.only_target,
         rows=options.rows,
         searched=results.searched,
         reading=described.reading,
@@ -187,6 +187,8 @@ def _inputs(
         row_size=facts.row_size,
         differing=[one[:200] for one in differing[:20]],
         texts=converted.texts,
+        targets=described.targets,
+        series=described.series,
     )
 
 

@@ -187,7 +187,8 @@ def _pass(
     chosen = {name: getattr(options, name) for name in ("rows", "example", "reduced", "tolerances")}
     chosen["opset"] = options.opset or runs.native.translator.opset
     described = runs.native.signature
-    document = {**msgspec.to_builtins(converted), "target": described.target, "reading": described.reading}
+    document = {**msgspec.to_builtins(converted), "target": described.only_target, "reading": described.reading}
+    document["targets"] = described.targets
     document["encoding"] = converted.encoding(described)
     if described.encoding or described.reading:  # our own reader made the training data
         document["reads_cells"] = False

@@ -19,7 +19,7 @@ from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.translation import mlmodel
-from polyshare.translation.certificate import Feature, Reading
+from polyshare.translation.certificate import Feature, Reading, Series
 from polyshare.translation.recognition import boosting, content, jax, onnx, pretrained, sklearn, tensorflow, torch
 
 GATE = "uv:gate"  # the environment of the gate
@@ -41,12 +41,29 @@ class Signature(msgspec.Struct, frozen=True):
 
     framework: str = ""
     model: str = ""  # file or folder of the model, relative to the folder
-    target: str | int | None = None  # the column of test data that is not an input
+    target: str | int | list[str] | None = None  # the column of test data that is not an input, or several
+    series: Series | None = None
     encoding: list[Feature] = []  # of the table that the model was trained on
     reading: Reading | None = None
     inputs: list[Input] = []
     stated: dict[str, Any] = {}  # the whole document, for the translator
     source: str = "signature.json"  # or MLmodel
+
+    def __post_init__(self) -> None:
+        if len(set(self.targets)) < len(self.targets):
+            raise ValueError("target names a column twice")
+
+    @property
+    def only_target(self) -> str | int | None:
+        """The target, if there is exactly one."""
+        if not isinstance(self.target, list):
+            return self.target
+        return self.target[0] if len(self.target) == 1 else None
+
+    @property
+    def targets(self) -> list[str]:
+        """The targets, if there are several."""
+        return self.target if isinstance(self.target, list) and len(self.target) > 1 else []
 
 
 @dataclass(frozen=True, slots=True)
