@@ -3,7 +3,7 @@
 from typing import Annotated
 
 from polyshare import api
-from polyshare.domain.scores import METRICS
+from polyshare.domain.scores import METRIC_NAMES
 from polyshare.operations.evaluations import views
 from polyshare.operations.evaluations.leaderboard import leaderboard as rank
 from polyshare.operations.reading.evaluation import evaluation
@@ -14,7 +14,7 @@ from polyshare.web.route import Answer, Call, Route
 
 
 class LeaderboardQuery(Query, frozen=True):
-    sort: Annotated[str, documented("the metric to rank by; default: accuracy, or r2", enum=list(METRICS))] = ""
+    sort: Annotated[str, documented(f"the metric to rank by: {METRIC_NAMES}; default: accuracy, or r2")] = ""
 
 
 def post(call: Call) -> Answer:

@@ -13,6 +13,16 @@ def echo_model(path, **inputs):
     return _saved(path, graph)
 
 
+def naming_model(path, **outputs):
+    """Each output is a type and the sizes after the batch. The output `label` echoes the input label_in."""
+    graph = _field(2, "named")
+    for name, (dtype, *sizes) in outputs.items():
+        graph += _field(1, _field(1, f"{name}_in") + _field(2, name) + _field(4, "Identity"))
+        shape = (None, *sizes)
+        graph += _field(11, _value(f"{name}_in", dtype, shape)) + _field(12, _value(name, dtype, shape))
+    return _saved(path, graph)
+
+
 def operator_model(path, operator, takes, gives):
     """One operator from X to Y, both float32 with these shapes."""
     graph = _field(2, "one") + _field(1, _field(1, "X") + _field(2, "Y") + _field(4, operator))

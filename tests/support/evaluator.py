@@ -9,7 +9,7 @@ from polyshare.hardware.run import read_certificate
 from polyshare.inference.evaluation.evaluating import evaluate
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.request import Request
-from tests.support.echo_model import echo_model, operator_model
+from tests.support.echo_model import echo_model, naming_model, operator_model
 from tests.support.parcels import text, write
 from tests.support.paths import VECTORS
 
@@ -23,11 +23,18 @@ def options(rules, by=None, least_rows=1, blind=False, **parameters):
 
 
 def evaluator(tmp_path):
-    """A function that evaluates the stored model of parcels, one that echoes its `inputs`, or one of an `operator`."""
+    """A function that evaluates the stored model of parcels, or else a made one.
 
-    def run(files, /, inputs=None, rules=None, probability=False, operator=None, **others):
+    That model echoes its `inputs`, has these `outputs`, or consists of an `operator`.
+    """
+
+    def run(files, /, inputs=None, rules=None, probability=False, operator=None, outputs=None, **others):
         folder = tmp_path / str(len(list(tmp_path.iterdir())))
         data = write(folder / "data", files if isinstance(files, dict) else {"a.csv": files})
+        if outputs:
+            write(folder, {"certificate.json": json.dumps({"outputs": []})})
+            naming_model(folder / "model.onnx", **outputs)
+            return evaluate(folder, data, Request.of(options(rules or {}, **others)))
         if inputs is None:
             return evaluate(STORED, data, Request.of(options(RULES, **others)))
         outputs = [{"name": f"{name}_out", "role": "values", "probability": probability} for name in inputs]

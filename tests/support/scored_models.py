@@ -1,7 +1,13 @@
 """Real translations of different quality for the table of parcels, on the fakes of world.py."""
 
 import json
+import os
+import re
 
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import assets
+from polyshare.domain.metadata import Metadata
 from tests.support.parcels import changed, parcels, text
 from tests.support.paths import VECTORS
 from tests.support.world import ALICE
@@ -35,6 +41,15 @@ def add_bad_model(world, caller=ALICE, **more):
 
 def add_rows(world, caller=ALICE, rows=ROWS, name="march", **more):
     return world.dataset({"rows.csv": text(rows).encode()}, caller, name=name, **more)
+
+
+def with_released_metrics(world, evaluation):
+    """Leave only the fields of an evaluation's result that version 0.4 stored."""
+    row = assets.c.id == evaluation.id
+    with world.catalogue.transaction() as connection:
+        fields = Metadata.from_json(connection.scalar(sa.select(assets.c.result_metadata).where(row))).values()
+        kept = {name: value for name, value in fields.items() if not re.search("roc_auc|precision|recall|class", name)}
+        connection.execute(assets.update().where(row).values(result_metadata=Metadata.seal(kept, os.urandom).to_json()))
 
 
 def evaluate(world, model, dataset, caller=ALICE, **more):

@@ -107,12 +107,15 @@ def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images
         outputs, description = fit(own_plan, rows)
         classes, dtype = rows.classes, rows.x.dtype
 
+        def answer(x: np.ndarray) -> np.ndarray:
+            return outputs(x.astype(dtype, copy=False))
+
         def predict(x: np.ndarray) -> np.ndarray:
-            answers = outputs(x.astype(dtype, copy=False))
+            answers = answer(x)
             return np.array(classes)[answers.argmax(1)] if plan.classifies else answers[:, 0]
 
         best_epoch = int(np.argmin(own_plan.losses or [0])) + 1
-        return validation.Fitted({**description, "classes": classes}, predict, best_epoch)
+        return validation.Fitted({**description, "classes": classes}, predict, best_epoch, answer, np.array(classes))
 
     final, metrics = validation.train(fit_once, encoded, stops_early=plan.patience > 0)
     network = {"hidden_layer_sizes": list(plan.hidden_layer_sizes), "activation": plan.activation}

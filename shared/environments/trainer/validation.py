@@ -7,7 +7,7 @@ import json
 import math
 from collections.abc import Callable
 from contextlib import nullcontext, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import data
@@ -15,16 +15,19 @@ import numpy as np
 from data import Refused
 
 from polyshare.data import scores
-from polyshare.data.report import Report, counted
-from polyshare.data.scores import Answers
+from polyshare.data.positive import positive_class
+from polyshare.data.report import Report, counted, listed
+from polyshare.data.scores import Answers, ClassScores, Finds, Previous
 from polyshare.data.training.folds import Fold, with_every_class
 from polyshare.data.training.rows import Encoded, Rows
 
 _TITLES = {"accuracy": "accuracy", "balanced_accuracy": "balanced accuracy", "r2": "R²", "rmse": "RMSE"}
+_OF_CLASSES = {"roc_auc": "ROC AUC", "average_precision": "average precision"}
 _PERIODS = 3  # parts of the latest rows, whose scores are compared
 _UNSTEADY = {"accuracy": 0.1, "r2": 0.2}  # the difference between the parts' scores that gets a warning
 _STANDARD_ERRORS = 4.5  # of a part's score; the parts hardly ever differ more by chance
 _MIN_PART = 10  # rows
+_SHOWN_CLASSES, _LONGEST_CLASS = 5, 50
 
 
 @dataclass(frozen=True)
@@ -38,11 +41,17 @@ class Attempt:
 
 @dataclass(frozen=True)
 class Fitted:
-    """`predict` answers with labels or numbers. `rounds` is the best number of rounds or epochs."""
+    """`predict` answers with labels or numbers. `rounds` is the best number of rounds or epochs.
+
+    A classifier's `class_scores` answers with probabilities or logits. Their `classes` are those of the training rows,
+    unless stated.
+    """
 
     model: Any
     predict: Callable[[Any], np.ndarray]
     rounds: int = 0
+    class_scores: Callable[[Any], np.ndarray] | None = None
+    classes: np.ndarray | None = None
 
 
 Fit = Callable[[Attempt], Fitted]
@@ -62,6 +71,10 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
     if rows.test is not None:
         found["test"] = _answers(final, rows.train, rows.test, rows)
 
+    for split, held_out in (("validation", rows.validation), ("test", rows.test)):
+        if held_out is not None and split in rows.previous:
+            found[split] = replace(found[split], previous=Previous.of(held_out.y, rows.previous[split]))
+
     own = scores.metrics(final.predict(rows.train.x), rows.train.y, classifies=rows.classifies)
     metrics = {"train_rows": len(rows.train.y), "train_score": own[scores.main_metric(classifies=rows.classifies)]}
     for split, answers in found.items():
@@ -69,6 +82,8 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
         metrics |= {prefix + name: value for name, value in answers.metrics().items()}
         metrics[f"{split}_rows"] = len(answers.true)
         _report_score(split, answers, rows.report)
+        _report_classes(split, answers, rows.report)
+        _report_previous(split, answers, rows)
     if found:
         split = "test" if "test" in found else "validation"
         evaluation = {"split": split, **found[split].counts(np.unique(rows.train.y))}
@@ -108,7 +123,11 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
         print(f"training on all {len(rows.train.y)} rows")
         with _quiet():
             fitted = fit(Attempt(rows.train, rounds=int(np.median(rounds)) if stops_early else None))
-    return fitted, {"validation": scores.pooled(parts)}
+    answers = scores.pooled(parts)
+    if "train" in rows.previous:
+        order = np.concatenate([fold.held_out for fold in folds])
+        answers = replace(answers, previous=Previous.of(rows.train.y, rows.previous["train"][order]))
+    return fitted, {"validation": answers}
 
 
 def _folds(rows: Encoded) -> list[Fold]:
@@ -128,7 +147,26 @@ def _folds(rows: Encoded) -> list[Fold]:
 
 def _answers(fitted: Fitted, trained: Rows, held_out: Rows, rows: Encoded) -> Answers:
     baseline = scores.baseline(trained.y, len(held_out.y), classifies=rows.classifies)
-    return Answers(held_out.y, np.ravel(fitted.predict(held_out.x)), baseline, rows.classifies)
+    answers = Answers(held_out.y, np.ravel(fitted.predict(held_out.x)), baseline, rows.classifies)
+    if not rows.classifies:
+        return answers
+    return replace(answers, scores=_class_scores(fitted, held_out, rows), positive=_positive(rows.train.y))
+
+
+def _class_scores(fitted: Fitted, held_out: Rows, rows: Encoded) -> ClassScores | None:
+    classes = np.unique(rows.train.y) if fitted.classes is None else fitted.classes
+    if fitted.class_scores is None or len(held_out.y) * len(classes) > scores.MAX_CLASS_SCORES:
+        return None
+    return ClassScores.of(classes, np.asarray(fitted.class_scores(held_out.x)))
+
+
+def _positive(y: np.ndarray) -> Any:
+    """The class that the model is meant to find, if the training rows have two."""
+    classes, counts = np.unique(y, return_counts=True)
+    if len(classes) != 2:
+        return None
+    names = [str(one) for one in classes]
+    return classes[names.index(positive_class(dict(zip(names, counts.tolist(), strict=True))))]
 
 
 def _with_known_labels(held_out: Rows, rows: Encoded) -> Rows:
@@ -140,11 +178,7 @@ def _with_known_labels(held_out: Rows, rows: Encoded) -> Rows:
 
 def _report_score(split: str, answers: Answers, report: Report) -> None:
     found = answers.metrics()
-    shown = [
-        f"{title} {_rounded(name, found[name])} (baseline {_rounded(name, found[f'{name}_baseline'])})"
-        for name, title in _TITLES.items()
-        if name in found
-    ]
+    shown = _with_baselines(found, _TITLES)
     baseline = "the most frequent class" if answers.classifies else "the mean"
     report.add(
         "score", f"{', '.join(shown)} on {counted(len(answers.true), f'{split} row')}; the baseline is {baseline}"
@@ -155,6 +189,50 @@ def _report_score(split: str, answers: Answers, report: Report) -> None:
         report.warn(f"on the {split} rows, the model is no better than always answering {baseline}")
     elif found.get("r2", 1) <= 0:
         report.warn(f"R² on the {split} rows is not above 0: the model explains none of their differences")
+
+
+def _report_classes(split: str, answers: Answers, report: Report) -> None:
+    """Accuracy says little about a rare class. The classes with the lowest recall come first."""
+    if not answers.classifies:
+        return
+    if shown := _with_baselines(answers.metrics(), _OF_CLASSES):
+        meaning = "ROC AUC and average precision are means over the classes"
+        if answers.positive is not None:
+            meaning = f"the positive class is {_named(answers.positive)}"
+        report.add("score", f"{', '.join(shown)} on the {split} rows; {meaning}")
+    each = {label: Finds.of(answers.predicted, answers.true, label).metrics() for label in np.unique(answers.true)}
+    worst_first = sorted(each, key=lambda label: each[label]["recall"])
+    pairs = (f"{_named(label)} {each[label]['recall']:.3f} / {each[label]['precision']:.3f}" for label in worst_first)
+    report.add("score", f"recall / precision on the {split} rows: {listed(pairs, _SHOWN_CLASSES)}")
+
+
+def _report_previous(split: str, answers: Answers, rows: Encoded) -> None:
+    repeated = answers.against_previous()
+    if repeated is None:
+        return
+    found = repeated.metrics()
+    shown = [f"{title} {_rounded(name, found[f'{name}_baseline'])}" for name, title in _TITLES.items() if name in found]
+    group = rows.rules.get("series", {}).get("group")
+    value = f"the previous value of the same {group!r}" if group else "the previous value"
+    count = counted(len(repeated.true), f"{split} row")
+    rows.report.add("score", f"repeating {value} gets {', '.join(shown)} on {count}")
+    if answers.beats_baseline() and answers.loses_to_previous():
+        rows.report.warn(
+            f"on the {split} rows, the model is no better than repeating {value}. If that value is known at the time "
+            "of a prediction, add it as a column"
+        )
+
+
+def _with_baselines(found: dict[str, float], titles: dict[str, str]) -> list[str]:
+    return [
+        f"{title} {_rounded(name, found[name])} (baseline {_rounded(name, found[f'{name}_baseline'])})"
+        for name, title in titles.items()
+        if name in found
+    ]
+
+
+def _named(label: Any) -> str:
+    return repr(str(label)[:_LONGEST_CLASS])
 
 
 def _check_steadiness(parts: list[Answers], folds: list[Fold], rows: Encoded) -> None:

@@ -9,6 +9,7 @@ from msgspec import Meta, Struct
 from polyshare.api.common import Address, Id, Name, Organisation, Ref, Request, Shown, Size, Time
 from polyshare.api.govern import Column, EvaluationGrant, ReadingParameters
 from polyshare.domain.notebook_tables import table
+from polyshare.domain.scores import find_class, split_metric
 
 EvaluationPart = Literal["evaluation", "model", "dataset"]
 
@@ -39,10 +40,12 @@ class Score(Struct, omit_defaults=True):
     low: float | None = None
     high: float | None = None
     baseline: float | None = None
+    previous: float | None = None
+    """If the rows have a time: the score of repeating the label of the row before."""
 
 
 class Group(Struct):
-    """The rows that have one value in the column `by`."""
+    """The scores of a part: of the rows with one value in the column `by`, of one class, or of one target."""
 
     name: str
     rows: Size
@@ -55,13 +58,19 @@ class Scoring(Struct, kw_only=True):
     schema: Literal["polyshare/evaluation/1"]
     task: Literal["classification", "regression"]
     target: str
-    """The column of the labels; empty for folders of classes, and for arrays."""
+    """The columns of the labels; empty for folders of classes, and for arrays."""
     rows: Size
     inherited: dict[str, str] = {}
     """The parameters of the model's training that changed the scored rows or their labels."""
     scores: dict[str, Score]
     counts: dict[str, Any] = {}
     """`classes` and `confusion`, with a row for each true class; or `edges` and `residuals`, a histogram."""
+    positive: str | None = None
+    """If there are two classes: the one that `recall`, `precision` and `average_precision` refer to."""
+    classes: list[Group] = []
+    """The recall and the precision of each class."""
+    targets: list[Group] = []
+    """The scores of each target, if there are several. Then `scores` has their means."""
     by: str | None = None
     groups: list[Group] = []
     notices: list[str] = []
@@ -92,6 +101,10 @@ class Evaluation(Shown, kw_only=True):
     rounded: bool = False
     """The caller can't read the dataset, and gets only rounded scores, or an error from a fixed list."""
     scores: dict[str, Score] = {}
+    positive: str | None = None
+    """If there are two classes: the one that `recall`, `precision` and `average_precision` refer to."""
+    classes: list[Group] = []
+    """The recall and the precision of each class."""
     error: str | None = None
     warnings: list[str] = []
     trained_on: str | None = None
@@ -103,12 +116,24 @@ class Evaluation(Shown, kw_only=True):
     """The parameters of the model's training that changed the scored rows or their labels."""
     by: str | None = None
     details: Scoring | None = None
-    """The confusion matrix or the residuals, and the groups. Lists don't contain them."""
+    """The confusion matrix or the residuals, the groups and the targets. Lists don't contain them.
+
+    Its `scores` has only the metrics that every group has too.
+    """
 
     @property
     def reading(self) -> dict[str, str]:
-        """The stated and the inherited parameters, without `target`."""
-        return {name: value for name, value in (self.inherited | self.parameters).items() if name != "target"}
+        """The stated and the inherited parameters that decide which rows and labels are scored, without `target`."""
+        used = self.inherited | self.parameters
+        return {name: value for name, value in used.items() if name not in ("target", "time", "group")}
+
+    def score(self, metric: str) -> Score | None:
+        """The score of a metric such as `f1`, or of one class, such as `recall:fault`. None if there is none."""
+        name, label = split_metric(metric)
+        if label is None:
+            return self.scores.get(name)
+        place = find_class(label, [one.name for one in self.classes])
+        return None if place is None else self.classes[place].scores.get(name)
 
     def to_row(self) -> dict[str, Any]:
         row = super().to_row()
@@ -135,8 +160,11 @@ class Ranked(Struct):
     rank: int | None
     """Equal scores share a rank. A revoked model has none."""
     evaluation: Evaluation
+    """Its `scores` has the ranking's metric, and the other metrics that all places have."""
     overlaps: list[int] = []
     """The better ranks whose confidence intervals overlap with this one: those differences can be chance."""
+    scores: dict[str, Score] = {}
+    """All scores of this place."""
 
 
 class Ranking(Struct):
@@ -144,6 +172,15 @@ class Ranking(Struct):
 
     metric: str
     places: list[Ranked]
+
+    @property
+    def columns(self) -> dict[str, Score]:
+        """Each metric that any place has, with the score of the first such place. All places have the same baseline."""
+        found: dict[str, Score] = {}
+        for place in self.places:
+            for metric, score in (place.scores or place.evaluation.scores).items():
+                found.setdefault(metric, score)
+        return found
 
 
 class Leaderboard(Struct):

@@ -463,7 +463,7 @@ class Client:
 
         Args:
             dataset: A reference to the dataset.
-            sort: The metric to rank by. Default: `accuracy`, or `r2`.
+            sort: The metric to rank by, such as `roc_auc` or `recall:fault`. Default: `accuracy`, or `r2`.
         """
         path = segment(dataset) + "/leaderboard"
         return self._endpoint.call("GET", "evaluate", path, api.Leaderboard, query={"sort": sort})

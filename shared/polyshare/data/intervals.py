@@ -7,12 +7,12 @@ See docs/reference/score-methods.md.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
 
-from polyshare.data.scores import Answers, Tally
+from polyshare.data.scores import Answers, Finds, Ranking, Tally, share_above
 
 Interval = tuple[float, float]
 
@@ -28,13 +28,57 @@ def intervals(answers: Answers, values: Mapping[str, float]) -> dict[str, Interv
     return {name: _covering(one, (values[name], values[name])) for name, one in found.items()}  # despite rounding
 
 
+def of_finds(finds: Finds) -> dict[str, Interval]:
+    """The intervals of one class's recall and precision. Without an answer of that class, any precision is possible."""
+    values = finds.metrics()
+    found = {"recall": _wilson(values["recall"], finds.rows), "precision": (0.0, 1.0)}
+    if finds.answers:
+        found["precision"] = _wilson(values["precision"], finds.answers)
+    return {name: _covering(one, (values[name], values[name])) for name, one in found.items()}
+
+
 def _of_classes(answers: Answers, values: Mapping[str, float]) -> dict[str, Interval]:
     tally = Tally.of(answers.predicted, answers.true)
-    return {
+    found = {
         "accuracy": _wilson(values["accuracy"], len(answers.true)),
         "balanced_accuracy": _of_balanced_accuracy(tally, values["balanced_accuracy"]),
         "f1": _of_f1(tally, values["f1"]),
     }
+    if "roc_auc" in values:
+        found |= _of_rankings(list(answers.rankings()))
+    if "recall" in values:
+        found |= of_finds(Finds.of(answers.predicted, answers.true, answers.positive))
+    return found
+
+
+def _of_rankings(rankings: Sequence[Ranking]) -> dict[str, Interval]:
+    """Both metrics are treated as shares. The average precision is a mean over the rows of its class."""
+    values = [one.metrics() for one in rankings]
+    areas, precisions = (np.array([one[name] for one in values]) for name in ("roc_auc", "average_precision"))
+    effective_rows = np.array([_effective_rows(one, area) for one, area in zip(rankings, areas, strict=True)])
+    members = np.array([one.members.sum() for one in rankings])
+    # The classes share their rows. Two of them have the same mistakes, and many are almost independent.
+    widening = math.sqrt(len(rankings) / max(len(rankings) - 1, 1))
+    return {
+        "roc_auc": _of_mean(areas, *_wilson(areas, effective_rows), widening),
+        "average_precision": _of_mean(precisions, *_wilson(precisions, members), widening),
+    }
+
+
+def _effective_rows(ranking: Ranking, area: float) -> float:
+    """The number of rows on which a share varies as much as this ROC AUC.
+
+    DeLong's variance needs no assumption, but it is too small if few rows are ranked wrongly. Then Newcombe's holds.
+    """
+    members, others = float(ranking.members.sum()), float(ranking.others.sum())
+    spread = (1 - area) / (2 - area) + area / (1 + area)
+    by_newcombe = members * others / (1 + ((members + others) / 2 - 1) * spread)
+    of_members = np.average((1 - share_above(ranking.others) - area) ** 2, weights=ranking.members) / members
+    of_others = np.average((share_above(ranking.members) - area) ** 2, weights=ranking.others) / others
+    variance = float(of_members + of_others)
+    if variance * by_newcombe <= area * (1 - area):
+        return by_newcombe
+    return area * (1 - area) / variance
 
 
 def _of_balanced_accuracy(tally: Tally, value: float) -> Interval:

@@ -3,22 +3,57 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping, Sequence
 
 from polyshare.domain.selection import few
+from polyshare.errors import Invalid
 
 MAIN_METRICS = ("accuracy", "r2")
 ERRORS = ("mae", "rmse")  # in the unit of the labels; lower is better
-METRICS = ("accuracy", "balanced_accuracy", "f1", "r2", *ERRORS)
+OF_RANKING = ("roc_auc", "average_precision")  # they need the model's scores of the classes
+OF_CLASS = ("recall", "precision")  # alone, of the positive class; else written as recall:CLASS
+METRICS = ("accuracy", "balanced_accuracy", "f1", *OF_RANKING, *OF_CLASS, "r2", *ERRORS)
+PARTNER_METRICS = ("accuracy", "balanced_accuracy", "f1", *OF_RANKING, "r2", *ERRORS)
+METRIC_NAMES = ", ".join([*METRICS, *(f"{name}:CLASS" for name in OF_CLASS)])  # for messages and help
 FIELDS = {  # part of a score → its field in the metadata
     "value": "metric_{}",
     "baseline": "metric_{}_baseline",
     "low": "interval_{}_low",
     "high": "interval_{}_high",
+    "previous": "metric_{}_previous",
 }
+POSITIVE = "positive_class"  # a field of a result, if the labels have two classes
+CLASS = "scores_of_class_"  # with a number from 0: the field with the name, the rows and the scores of a class, as JSON
 OVERLAP = "trained_on"  # a field of an evaluation: how its dataset is related to the model's training data
 INHERITED = "inherited_"  # begins the field of each parameter of a training that changed the scored rows or labels
 _LOWEST_ROUNDED_R2 = -1.0
+
+
+def split_metric(metric: str) -> tuple[str, str | None]:
+    """`recall:fault` has the name recall and the class fault."""
+    name, colon, label = metric.partition(":")
+    return name, label if colon else None
+
+
+def check_metric(metric: str) -> None:
+    """Raises Invalid unless this is one of METRICS, or a metric of a class."""
+    name, label = split_metric(metric)
+    is_known = name in METRICS if label is None else name in OF_CLASS and bool(label)
+    if not is_known:
+        raise Invalid(f"unknown metric {metric[:50]!r}; supported: {METRIC_NAMES}")
+
+
+def find_class(label: str, classes: Sequence[str]) -> int | None:
+    """The position of a class, or else of the only one that differs in letter case or in zeros after the point."""
+    if label in classes:
+        return classes.index(label)
+    similar = [at for at, name in enumerate(classes) if _folded(name) == _folded(label)]
+    return similar[0] if len(similar) == 1 else None
+
+
+def _folded(label: str) -> str:
+    return re.sub(r"^(-?\d+)\.0*$", r"\1", label.strip().casefold())
 
 
 def merit(metric: str, value: float) -> float:

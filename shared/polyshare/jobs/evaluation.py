@@ -12,7 +12,7 @@ import msgspec
 from polyshare.api import Scoring
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
-from polyshare.domain.scores import FIELDS, INHERITED
+from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE
 from polyshare.errors import Invalid, printable
 from polyshare.jobs.channels import TEST, TRANSLATION
 from polyshare.jobs.contract import Layout
@@ -69,7 +69,12 @@ def keep_result(layout: Layout) -> dict[str, Scalar]:
     fields |= {INHERITED + name: printable(value) for name, value in scoring.inherited.items()}
     for metric, score in scoring.scores.items():
         for part, field in FIELDS.items():
-            fields[field.format(metric)] = as_field(getattr(score, part))
+            if (value := getattr(score, part)) is not None:
+                fields[field.format(metric)] = as_field(value)
+    if scoring.positive is not None:
+        fields[POSITIVE] = printable(scoring.positive)
+    for at, one in enumerate(scoring.classes):
+        fields[f"{CLASS}{at}"] = msgspec.json.encode(one).decode()
     if scoring.warnings:
         fields["warnings"] = "\n".join(map(_short, scoring.warnings[:_MOST_WARNINGS]))
     return fields

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from polyshare.data.intervals import intervals
-from polyshare.data.scores import Answers, metrics
+from polyshare.data.scores import Answers, ClassScores, metrics
 
 SAMPLES = 300
 
@@ -70,3 +70,37 @@ def test_degenerate_quantities_have_finite_intervals_around_their_values(true, p
     values = measured(answers)
     for name, (low, high) in intervals(answers, values).items():
         assert -np.inf < low <= values[name] <= high < np.inf
+
+
+def ranked(shares, separation, hidden=0.0):
+    """Each row's own class has a higher score, unless the row is among the `hidden` share."""
+
+    def draw(chance, rows):
+        true = chance.choice(len(shares), rows, p=shares)
+        true[: len(shares)] = np.arange(len(shares))
+        shown = np.where(chance.random(rows) < hidden, 0, true)
+        logits = chance.normal(size=(rows, len(shares))) + separation * np.eye(len(shares))[shown]
+        scores = ClassScores.of(np.arange(len(shares)), logits)
+        return Answers(true, logits.argmax(1), true, True, scores, positive=1 if len(shares) == 2 else None)
+
+    return draw
+
+
+RANKED = {
+    "two classes": ranked([0.5, 0.5], 1),
+    "a rare class": ranked([0.95, 0.05], 1.5),
+    "faults that don't show": ranked([0.9, 0.1], 3, hidden=0.2),
+    "four classes": ranked([0.6, 0.2, 0.1, 0.1], 1.5),
+}
+
+
+@pytest.mark.parametrize("population", RANKED)
+def test_intervals_of_rankings_and_of_the_positive_class_cover_the_true_metrics(population):
+    chance, draw = np.random.default_rng(0), RANKED[population]
+    truth = draw(chance, 200_000).metrics()
+    found = [intervals(one, one.metrics()) for one in (draw(chance, 400) for _ in range(SAMPLES))]
+    for name in found[0].keys() - {"accuracy", "balanced_accuracy", "f1"}:
+        covered = np.mean([one[name][0] <= truth[name] <= one[name][1] for one in found])
+        spread = np.std([np.mean(one[name]) for one in found])
+        width = np.mean([np.ptp(one[name]) for one in found])
+        assert (covered >= 0.91, width < 2 * 3.92 * spread) == (True, True), (name, covered, width / spread / 3.92)

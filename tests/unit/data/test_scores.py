@@ -1,9 +1,12 @@
 """Each metric has its baseline, and a model that doesn't beat it is recognised."""
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
-from polyshare.data.scores import Answers, baseline
+from polyshare.data.previous import previous_rows
+from polyshare.data.scores import Answers, Previous, baseline
 
 SPAM = np.array(["ham"] * 870 + ["spam"] * 130)
 
@@ -44,3 +47,29 @@ def test_small_errors_on_a_constant_target_give_no_high_r2():
 def test_class_that_is_only_predicted_counts_in_f1_as_in_scikit_learn():
     found = answers(np.array(["a", "a", "b", "b"]), np.array(["a", "c", "b", "b"])).metrics()
     assert (found["f1"], found["balanced_accuracy"]) == pytest.approx(((2 / 3 + 1 + 0) / 3, 0.75))
+
+
+@pytest.mark.parametrize(
+    ("times", "groups", "expected"),
+    [
+        ([3, 1, 2], None, [2, -1, 1]),
+        ([1, 1, 2, 2], None, [-1, 0, 1, 2]),
+        ([2, 2, 1, 1], None, [1, 2, 3, -1]),
+        ([1, np.nan, 2], None, [-1, -1, 0]),
+        ([1, 1, 2, 2], [0, 1, 1, 0], [-1, -1, 1, 0]),
+        ([np.nan], None, [-1]),
+    ],
+)
+def test_previous_row_is_the_one_before_in_time_and_in_the_same_group(times, groups, expected):
+    assert previous_rows(np.array(times, float), groups and np.array(groups)).tolist() == expected
+
+
+def test_model_loses_only_to_a_previous_value_that_is_useful():
+    chance = np.random.default_rng(0)
+    steps, noise = chance.normal(size=(2, 500))
+
+    def loses(true, error):
+        previous = Previous.of(true, previous_rows(np.arange(500.0)))
+        return replace(answers(true, true + error * noise), previous=previous).loses_to_previous()
+
+    assert (loses(np.cumsum(steps), 1.1), loses(np.cumsum(steps), 0.5), loses(steps, 2)) == (True, False, False)

@@ -92,7 +92,7 @@ def test_workbook_without_the_sheet_of_the_training_gets_a_warning(run):
 
 
 def test_regression_on_zeros_and_ones_stays_a_regression_without_advice(run):
-    found = run("x,y\n0.1,0\n0.9,1\n", NUMBER, trained(), probability=True)
+    found = run("x,y\n0.1,0\n0.9,1\n", NUMBER, trained())
     assert (found["task"], found["warnings"]) == ("regression", [])
 
 

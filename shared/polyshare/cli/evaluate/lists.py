@@ -7,10 +7,11 @@ from contextlib import suppress
 import click
 
 from polyshare.api import Evaluation, EvaluationGrant, Evaluations, Leaderboard, Ranked, Ranking
-from polyshare.cli.evaluate.scores import interval, model_of, print_evaluation
+from polyshare.cli.evaluate.metric import METRIC
+from polyshare.cli.evaluate.scores import interval, model_of, print_evaluation, value_of
 from polyshare.cli.output import Output, cut, echo, fields, following, heading, table, when, with_json
 from polyshare.domain.assets import Reference
-from polyshare.domain.scores import METRICS, show_ranks, show_score
+from polyshare.domain.scores import METRIC_NAMES, OF_CLASS, show_ranks, show_score
 from polyshare.errors import Invalid, NotFound
 
 
@@ -31,13 +32,13 @@ def evaluations(out: Output, ref: str) -> None:
 
 @click.command()
 @click.argument("dataset")
-@click.option("--sort", type=click.Choice(METRICS), help="The metric to rank by.  [default: accuracy, or r2]")
+@click.option("--sort", type=METRIC, metavar="METRIC", help=f"One of {METRIC_NAMES}.  [default: accuracy, or r2]")
 @with_json
 def leaderboard(out: Output, dataset: str, sort: str | None) -> None:
     """Rank the models that you can read by their scores on one dataset."""
     with out.client() as client:
         found = client.leaderboard(dataset, sort=sort)
-    out.answer(found, lambda: _print_leaderboard(found))
+    out.answer(found, lambda: _print_leaderboard(found, sort))
 
 
 def _print_list(found: Evaluations) -> None:
@@ -64,7 +65,8 @@ def _print_grant(grant: EvaluationGrant) -> None:
 
 
 def outcome(found: Evaluation) -> str:
-    scores = ", ".join(f"{metric} {show_score(score.value)}" for metric, score in found.scores.items())
+    brief = {metric: score for metric, score in found.scores.items() if metric not in OF_CLASS}
+    scores = ", ".join(f"{metric} {show_score(score.value)}" for metric, score in brief.items())
     options = [f"{name}={value}" for name, value in (found.inherited | found.parameters).items()]
     if found.by:
         options.append(f"by {found.by}")
@@ -80,9 +82,11 @@ def _remarks(found: Evaluation) -> list[str]:
     return remarks
 
 
-def _print_leaderboard(found: Leaderboard) -> None:
+def _print_leaderboard(found: Leaderboard, sort: str | None) -> None:
     for ranking in found.rankings:
         _print_ranking(found.dataset, ranking)
+        if sort not in (None, ranking.metric):
+            echo(f"These evaluations have no {sort}, so they are ranked by {ranking.metric}.")
     if not found.rankings:
         echo(f"no model that you can read has scores on {found.dataset}")
         following(f"polyshare evaluate MODEL --dataset {found.dataset} --wait")
@@ -98,11 +102,14 @@ def _print_ranking(dataset: str, ranking: Ranking) -> None:
     if first.target:
         facts.append(f"labels in {first.target}")
     facts += [f"{name}={value}" for name, value in first.reading.items()]
+    positive = next((place.evaluation.positive for place in ranking.places if place.evaluation.positive), None)
+    if positive and "positive" not in first.reading:
+        facts.append(f"positive class {positive}")
     heading(f"{dataset}: {', '.join(facts)}")
-    others = [metric for metric in first.scores if metric != ranking.metric]
+    others = [metric for metric in ranking.columns if metric != ranking.metric]
     rows = [_place(place, ranking.metric, others) for place in ranking.places]
     if not first.rounded:
-        trivial = [show_score(first.scores[metric].baseline) for metric in (ranking.metric, *others)]
+        trivial = [show_score(ranking.columns[metric].baseline) for metric in (ranking.metric, *others)]
         rows.append(["", "(baseline)", trivial[0], "", *trivial[1:], ""])
     table(["RANK", "MODEL", ranking.metric, "95% INTERVAL", *others, ""], rows)
 
@@ -111,6 +118,6 @@ def _place(place: Ranked, metric: str, others: list[str]) -> list[object]:
     found, remarks = place.evaluation, _remarks(place.evaluation)
     if place.overlaps:
         remarks.append(f"within the interval of {show_ranks(place.overlaps)}")
-    more = [show_score(found.scores[other].value) for other in others]
+    more = [value_of((place.scores or found.scores).get(other)) for other in others]
     scores = show_score(found.scores[metric].value), interval(found.scores[metric]), *more
     return [place.rank or "–", model_of(found), *scores, "; ".join(remarks)]

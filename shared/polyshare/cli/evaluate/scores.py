@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from polyshare.api import Evaluation, Score, Scoring
+from polyshare.api import Evaluation, Group, Score, Scoring
 from polyshare.cli.output import echo, fields, following, heading, style, table, warn
 from polyshare.domain.scores import show_score
 
 HIDDEN_MODEL = "(a model that you can't read)"
+_PREVIOUS = "PREVIOUS VALUE"
 _WIDEST_BAR = 40  # characters
 _MOST_CLASSES = 12  # a larger confusion matrix doesn't fit a terminal
 
@@ -26,6 +27,7 @@ def print_evaluation(found: Evaluation) -> None:
             ("labels", found.target or None),
             ("rows", rows),
             ("read with", ", ".join(f"{name}={value}" for name, value in found.reading.items()) or None),
+            ("positive class", found.positive),
             ("state", None if found.scores else found.state),
         ]
     )
@@ -34,8 +36,10 @@ def print_evaluation(found: Evaluation) -> None:
     if found.scores:
         echo()
         _print_scores(found)
+    if found.classes:
+        _print_classes(found.classes)
     if found.details:
-        _print_details(found.details)
+        _print_details(found.details, list(found.scores))
     for warning in found.warnings:
         warn(warning)
     if not found.finished:
@@ -49,6 +53,10 @@ def model_of(found: Evaluation) -> str:
     return f"{name} ({found.reduced_to})" if found.reduced_to else name
 
 
+def value_of(score: Score | None) -> str:
+    return "–" if score is None else show_score(score.value)
+
+
 def interval(score: Score) -> str:
     if score.low is None or score.high is None:
         return ""
@@ -60,20 +68,48 @@ def _print_scores(found: Evaluation) -> None:
         table(["METRIC", "SCORE"], [(metric, show_score(score.value)) for metric, score in found.scores.items()])
         echo("The scores are rounded, because you can't read the dataset.")
         return
-    rows = [
-        (metric, show_score(score.value), interval(score), show_score(score.baseline))
-        for metric, score in found.scores.items()
-    ]
-    table(["METRIC", "SCORE", "95% INTERVAL", "BASELINE"], rows)
+    references = _references(list(found.scores.values()))
+    rows = [(metric, *_cells(score, references)) for metric, score in found.scores.items()]
+    table(["METRIC", "SCORE", "95% INTERVAL", *references], rows)
 
 
-def _print_details(details: Scoring) -> None:
+def _references(scores: Sequence[Score]) -> list[str]:
+    """The titles of the trivial models that these scores are compared with."""
+    return ["BASELINE", _PREVIOUS] if any(score.previous is not None for score in scores) else ["BASELINE"]
+
+
+def _cells(score: Score, references: Sequence[str]) -> list[str]:
+    cells = [show_score(score.value), interval(score), show_score(score.baseline)]
+    if _PREVIOUS in references:
+        cells.append("" if score.previous is None else show_score(score.previous))
+    return cells
+
+
+def _print_classes(classes: Sequence[Group]) -> None:
+    shown = list(classes)
+    if len(classes) > _MOST_CLASSES:
+        shown = sorted(classes, key=lambda one: one.scores["recall"].value)[:_MOST_CLASSES]
+    heading("by class" if len(shown) == len(classes) else "the classes with the lowest recall; --json has the others")
+    rows = []
+    for one in shown:
+        recall, precision = one.scores["recall"], one.scores["precision"]
+        rows.append(
+            (one.name, f"{one.rows:,}", value_of(recall), interval(recall), value_of(precision), interval(precision))
+        )
+    table(["CLASS", "ROWS", "recall", "95% INTERVAL", "precision", "95% INTERVAL"], rows)
+
+
+def _print_details(details: Scoring, metrics: Sequence[str]) -> None:
     if "confusion" in details.counts:
         _print_confusion(details.counts)
     if "residuals" in details.counts:
         _print_residuals(details.counts)
+    if details.targets:
+        heading("by target; the scores above are their means")
+        _print_parts("TARGET", details.targets, metrics)
     if details.groups:
-        _print_groups(details)
+        heading(f"by {details.by}")
+        _print_parts("GROUP", details.groups, metrics)
     if details.notices:
         echo()
     for notice in details.notices:
@@ -100,12 +136,11 @@ def _print_residuals(counts: Mapping[str, Any]) -> None:
     table(["RESIDUAL", "ROWS", ""], rows)
 
 
-def _print_groups(details: Scoring) -> None:
-    heading(f"by {details.by}")
-    main, *others = details.scores
+def _print_parts(title: str, parts: Sequence[Group], metrics: Sequence[str]) -> None:
+    main, *others = metrics
+    references = _references([part.scores[main] for part in parts])
     rows = []
-    for group in details.groups:
-        score, more = group.scores[main], [show_score(group.scores[metric].value) for metric in others]
-        scores = show_score(score.value), interval(score), show_score(score.baseline), *more
-        rows.append((group.name or "(empty)", f"{group.rows:,}", *scores))
-    table(["GROUP", "ROWS", main, "95% INTERVAL", "BASELINE", *others], rows)
+    for part in parts:
+        more = [value_of(part.scores.get(metric)) for metric in others]
+        rows.append((part.name or "(empty)", f"{part.rows:,}", *_cells(part.scores[main], references), *more))
+    table([title, "ROWS", main, "95% INTERVAL", *references, *others], rows)

@@ -15,7 +15,7 @@ from polyshare.domain import migrated
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import DATA_REPORT, Metadata, Scalar
-from polyshare.domain.scores import METRICS, show_score
+from polyshare.domain.scores import CLASS, METRICS, show_score
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.verify.document import data_report, files_of
@@ -91,7 +91,7 @@ def _reference(asset: AssetDocument | Relative) -> str:
 def _print_scores(document: AssetDocument) -> None:
     values = _of_run(document)
     metrics = _with_prefix(values, "metric_")
-    baselines = {f"{name}_baseline" for name in metrics}
+    baselines = {f"{name}_{kind}" for name in metrics for kind in ("baseline", "previous")}
     counts = {f"{_split(name)}_rows" for name in metrics if not name.endswith("_rows")}
     names = [name for name in metrics if name not in baselines | counts]
     if not names:
@@ -102,13 +102,15 @@ def _print_scores(document: AssetDocument) -> None:
         "SCORE": [show_score(metrics[name]) for name in names],
         "95% INTERVAL": [_interval(values, name) for name in names],
         "BASELINE": [show_score(metrics.get(f"{name}_baseline", "")) for name in names],
+        "PREVIOUS VALUE": [show_score(metrics.get(f"{name}_previous", "")) for name in names],
         "MEASURED ON": [_rows(metrics, name) for name in names],
     }
     filled = {title: cells for title, cells in columns.items() if any(cells)}
     heading("scores, as stated by the registrant" if document.kind == "imported_model" else "scores")
     table(list(filled), list(zip(*filled.values(), strict=True)))
-    meanings = (line.rpartition("; ")[2] for line in data_report(document) if line.startswith("score: "))
-    if meaning := next(meanings, None):
+    # The table has the numbers before the semicolon of a line.
+    lines = (line.removeprefix("score: ") for line in data_report(document) if line.startswith("score: "))
+    for meaning in dict.fromkeys(line.split("; ", 1)[-1] for line in lines):
         echo(style(meaning, dim=True))
 
 
@@ -187,7 +189,7 @@ def _print_result(document: AssetDocument) -> None:
     shown = {name: show_value(value) for name, value in sorted(result.items()) if name not in _SHOWN_ELSEWHERE}
     if "framework_version" in result:
         shown["framework"] = f"{result.get('framework', '')} {result['framework_version']}".strip()
-    others = [(name, value) for name, value in shown.items() if not name.startswith(("metric_", "interval_"))]
+    others = [(name, value) for name, value in shown.items() if not name.startswith(("metric_", "interval_", CLASS))]
     if others:
         heading("result")
         fields([(name.replace("_", " "), value) for name, value in others])

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.api import Aliases, AliasMove
+from polyshare.cli.evaluate.metric import METRIC
 from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, cut, echo, table, warn, when, with_json
-from polyshare.domain.scores import METRICS
+from polyshare.domain.scores import METRIC_NAMES
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -64,11 +65,14 @@ def list_(out: Output, ref: str) -> None:
 @alias.command(epilog="Example: polyshare alias require acme/late@production --dataset acme/march --where 'f1>=0.9'")
 @click.argument("ref", metavar="ORG/NAME@ALIAS")
 @click.option("--dataset", required=True, metavar="REF", help="The dataset of the evaluation, in its current version.")
-@click.option("--where", multiple=True, metavar="'METRIC>=VALUE'", help="A bound of a metric; repeatable.")
+@click.option(
+    "--where", multiple=True, metavar="'METRIC>=VALUE'", help=f"A bound of one of {METRIC_NAMES}; repeatable."
+)
 @click.option(
     "--no-worse",
     multiple=True,
-    type=click.Choice(METRICS),
+    type=METRIC,
+    metavar="METRIC",
     help="A version must be at least as good as the one that has the alias; repeatable.",
 )
 @reading_parameters

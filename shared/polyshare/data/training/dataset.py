@@ -18,7 +18,7 @@ from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.options import TRAINING, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
-from polyshare.data.training import codes, inference, pitfalls, samples, splitting, target
+from polyshare.data.training import codes, inference, pitfalls, samples, series, splitting, target
 from polyshare.data.training.folds import Split
 from polyshare.data.training.inference import joined
 from polyshare.data.training.rows import Encoded, Rows, fingerprints, with_words
@@ -95,11 +95,15 @@ class Dataset:
         self.report.add("rows", ", ".join(f"{len(one.y):,} {split}" for split, one in rows.items()))
         self._check_splits(rows, features.words, classifies=classifies)
         split = self._examine(tables, features.encoding, rows["train"], classifies=classifies)
+        ordered = self._series(tables, features.encoding, rows, split)
+        if ordered.recorded:
+            rules["series"] = ordered.recorded
         del tables
         pa.default_memory_pool().release_unused()
         for name, words in features.words.items():
             rows[name] = with_words(rows[name], words, len(features.encoding), sparse=sparse)
-        return Encoded(rows["train"], rows.get("validation"), rows.get("test"), rules, classifies, split, self.report)
+        splits = rows["train"], rows.get("validation"), rows.get("test")
+        return Encoded(*splits, rules, classifies, split, self.report, ordered.previous)
 
     def check_model(self, name: str, *, classifies: bool) -> None:
         """Raises Unreadable if a model that only classifies, or only regresses, contradicts the target or the task."""
@@ -212,6 +216,13 @@ class Dataset:
         time = split.time.column if split.time else None
         pitfalls.check_giveaways(used, x, y, self.report, classifies=classifies, time=time)
         return split
+
+    def _series(self, tables: Tables | None, used: Encoding, rows: dict[str, Rows], split: Split) -> series.Series:
+        """Arrays beside the tables of a split have no times."""
+        if tables is None or split.time is None:
+            return series.of_positions(split)
+        timed = {name: found for name, found in tables.tables.items() if sum(map(len, found)) == len(rows[name].y)}
+        return series.of_tables(timed, tables.target.name, rows["train"].y, split, used, tables.options)
 
     def _check_task(self, classes: np.ndarray | None) -> None:
         """Report the target and the task, and refuse a classification with one class."""

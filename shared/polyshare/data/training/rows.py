@@ -34,6 +34,7 @@ class Encoded:
     classifies: bool
     split: Split  # for the validation, if there are no validation rows
     report: Report
+    previous: dict[str, np.ndarray]  # by split, the position of the row before each row, if the rows have a time
 
     @property
     def word_places(self) -> list[int]:

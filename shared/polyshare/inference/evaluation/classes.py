@@ -4,23 +4,20 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import numpy as np
 
 from polyshare.data.cells import words
+from polyshare.data.positive import NO_AND_YES, positive_class
 from polyshare.data.report import Report, counted, listed
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
 
 FOLDERS = "the list of folders"  # the origin of labels that have a conventional order
 _NONE = -1  # the position of a label that matches no class
-_TRUTHS = {
-    word: truth
-    for pair in (("0", "1"), ("false", "true"), ("no", "yes"), ("n", "y"), ("negative", "positive"), ("neg", "pos"))
-    for truth, word in enumerate(pair)
-}
+_TRUTHS = {word: truth for pair in NO_AND_YES for truth, word in enumerate(pair)}
 
 
 @dataclass(frozen=True)
@@ -84,6 +81,42 @@ def match(labels: Labels, classes: Classes, report: Report, *, are_all: bool = T
         spellings = [_spelling(texts[at], values[at]) for at in unknown]
         positions[unknown] = len(classes.names) + np.unique(spellings, return_inverse=True)[1]
     return np.asarray(positions[codes])
+
+
+def positive(
+    true: np.ndarray, names: Mapping[int, str], stated: Sequence[str], origin: str, report: Report
+) -> int | None:
+    """The positive class, if the labels have two classes. `names` are the labels of the `true` ones. Raises Failure."""
+    if stated and (len(stated) > 1 or len(names) != 2):
+        raise Failure(
+            "labels",
+            f"the parameter positive names one of two classes, and {origin} has {listed(map(repr, names.values()))}. "
+            "Without it, each class still gets its recall and precision",
+        )
+    if len(names) != 2:
+        return None
+    positions, labels = list(names), list(names.values())
+    if stated:
+        (place,) = words.positions(stated, labels)
+        if place == _NONE:
+            raise unknown_positive(stated[0], labels, origin)
+        return int(positions[place])
+    chosen = positive_class({names[at]: int(np.sum(true == at)) for at in positions})
+    report.notice(f"the positive class of {origin} is {chosen[:80]!r} (--param positive=LABEL)")
+    return positions[labels.index(chosen)]
+
+
+def unknown_positive(stated: str, labels: Sequence[str], origin: str) -> Failure:
+    return Failure(
+        "labels", f"{origin} has no label {stated!r} for the parameter positive, only {listed(map(repr, labels))}"
+    )
+
+
+def spelling_codes(labels: Labels) -> np.ndarray:
+    """A number for each row, which is the same for all spellings of a label."""
+    texts, values, codes = labels.distinct()
+    spellings = [_spelling(text, value) for text, value in zip(texts, values, strict=True)]
+    return np.asarray(np.unique(spellings, return_inverse=True)[1][codes])
 
 
 def number(text: str) -> float:

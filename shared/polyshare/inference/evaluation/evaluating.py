@@ -3,26 +3,24 @@
 from __future__ import annotations
 
 import itertools
-import math
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
-from polyshare.data import scores
-from polyshare.data.intervals import intervals
 from polyshare.data.report import Report, Totals, counted
-from polyshare.inference.evaluation import dataset, groups
+from polyshare.data.scores import Answers, Previous
+from polyshare.inference.evaluation import dataset, groups, result, targets
+from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure, reported_as
+from polyshare.inference.evaluation.output import Batch, Output
 from polyshare.inference.evaluation.request import Request
 from polyshare.inference.evaluation.rows import Rows
-from polyshare.inference.evaluation.task import Output, Task
 from polyshare.inference.predictor import Predictor
 from polyshare.inference.session import RunFailed
 
 SCHEMA = "polyshare/evaluation/1"
-_MAX_NAME, _MAX_LINE = 200, 1000  # characters; they keep the result below 1 MiB
+_MAX_LINE = 1000  # characters; the limit keeps the result below 1 MiB
 
 
 def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
@@ -37,81 +35,77 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
     _check_count(rows, request.least_rows)
     by_group = {} if rows.groups is None else groups.rows_by_group(rows.groups, request.by or "")
 
-    with reported_as("inputs"), reported_as("model", RunFailed):
-        batches = _outputs(rows, output.name)
-        first = next(batches)
-        task = Task(output, first, predictor.classes, rows.labels, request.task, findings)
-        answered = np.concatenate([task.answers(batch) for batch in itertools.chain([first], batches)])
-    answers, counts = _compared(task, answered)
-    if not answers.beats_baseline():
-        trivial = "the most frequent class" if task.classifies else "the mean"
-        findings.warn(f"the model is no better than always answering {trivial}")
+    comparisons = _compare(rows, output, request, findings)
+    answers = [_with_previous(one.answers, rows) for one in comparisons]
+    names = [labels.name for labels in rows.labels]
+    for name, own in zip(names, answers, strict=True):
+        _warn_of_trivial(own, f"for {name!r}, the model" if len(names) > 1 else "the model", findings)
+    if len(comparisons) == 1:
+        details = result.details(comparisons[0], findings)
+    else:
+        details = {"targets": result.of_each_target(names, answers, findings)}
 
     return {
         "schema": SCHEMA,
-        "task": "classification" if task.classifies else "regression",
+        "task": "classification" if answers[0].classifies else "regression",
         "target": rows.target[:_MAX_LINE],
-        "rows": len(rows.labels),
+        "rows": len(rows),
         "inherited": {name: value[:_MAX_LINE] for name, value in rows.inherited.items()},
-        "scores": _scores(answers),
-        "counts": counts,
+        "scores": result.of_targets(answers),
+        **details,
         "by": request.by,
-        "groups": [_group(name, answers.take(positions)) for name, positions in by_group.items()],
+        "groups": [result.of_group(name, answers, positions) for name, positions in by_group.items()],
         **_remarks([*findings.text(), *predictor.notices(report)]),
     }
 
 
 def _check_count(rows: Rows, least: int) -> None:
-    count = len(rows.labels)
+    count = len(rows)
+    if not count and len(rows.labels) > 1:
+        raise Failure("labels", "no row has a label for all targets: evaluate each with --param target=COLUMN")
     if not count:
-        raise Failure("labels", f"{rows.labels.origin} has no labels: add them, or use --param target=COLUMN")
+        raise Failure("labels", f"{rows.labels[0].origin} has no labels: add them, or use --param target=COLUMN")
     if count < least:
         raise Failure("rows", f"the data have {counted(count, 'row')} with a label; the evaluation needs {least:,}")
 
 
-def _outputs(rows: Rows, name: str) -> Iterator[np.ndarray]:
-    """One output of the model, batch by batch."""
-    for count, batches in rows.answer():
-        if any(name not in batch for batch in batches):
-            raise Failure("model", f"the model gives no output {name!r} for these inputs: check its translation")
-        outputs = [np.atleast_1d(batch[name]) for batch in batches]
-        if (answered := sum(map(len, outputs))) != count:
+def _compare(rows: Rows, output: Output, request: Request, findings: Report) -> list[Comparison]:
+    """Run the model, and put its answers beside the labels of each target."""
+    with reported_as("inputs"), reported_as("model", RunFailed):
+        batches = _batches(rows, output)
+        first = next(batches)
+        collectors = targets.collectors(output, first, rows.labels, request, findings)
+        for batch in itertools.chain([first], batches):
+            for collector in collectors:
+                collector.add(batch)
+    found = [collector.compare() for collector in collectors]
+    if len({one.answers.classifies for one in found}) > 1:
+        raise Failure(
+            "task", "some targets have classes, and others quantities: evaluate each with --param target=COLUMN"
+        )
+    return found
+
+
+def _batches(rows: Rows, output: Output) -> Iterator[Batch]:
+    for count, runs in rows.answer():
+        batches = list(map(output.batch, runs))
+        if (answered := sum(len(batch.answers) for batch in batches)) != count:
             raise Failure(
                 "model", f"the model gives {counted(answered, 'answer')} to {counted(count, 'row')}: each row needs one"
             )
-        yield from filter(len, outputs)
+        yield from (batch for batch in batches if len(batch.answers))
 
 
-def _compared(task: Task, answered: np.ndarray) -> tuple[scores.Answers, dict[str, Any]]:
-    """The answers beside the labels, and their confusion matrix or residuals."""
-    if not task.classifies:
-        answers = _with_baseline(*task.of_quantities(answered), classifies=False)
-        return answers, answers.counts(np.empty(0))
-    true, predicted, names = task.of_classes(answered)
-    answers = _with_baseline(true, predicted, classifies=True)
-    counts = answers.counts(np.arange(len(names)))
-    by_position = {str(at): name[:_MAX_NAME] for at, name in enumerate(names)}
-    return answers, counts | {"classes": [by_position.get(one, one) for one in counts["classes"]]}
+def _with_previous(answers: Answers, rows: Rows) -> Answers:
+    return answers if rows.previous is None else replace(answers, previous=Previous.of(answers.true, rows.previous))
 
 
-def _with_baseline(true: np.ndarray, predicted: np.ndarray, *, classifies: bool) -> scores.Answers:
-    return scores.Answers(true, predicted, scores.baseline(true, len(true), classifies=classifies), classifies)
-
-
-def _group(name: str, answers: scores.Answers) -> dict[str, Any]:
-    own = _with_baseline(answers.true, answers.predicted, classifies=answers.classifies)
-    return {"name": name[:_MAX_NAME], "rows": len(own.true), "scores": _scores(own)}
-
-
-def _scores(answers: scores.Answers) -> dict[str, dict[str, float]]:
-    values = answers.metrics()
-    found = {
-        name: {"value": values[name], "low": low, "high": high, "baseline": values[f"{name}_baseline"]}
-        for name, (low, high) in intervals(answers, values).items()
-    }
-    if not all(math.isfinite(number) for score in found.values() for number in score.values()):
-        raise Failure("model", "the model's answers are too far from the labels for finite scores: check its inputs")
-    return found
+def _warn_of_trivial(answers: Answers, subject: str, findings: Report) -> None:
+    if not answers.beats_baseline():
+        trivial = "the most frequent class" if answers.classifies else "the mean"
+        findings.warn(f"{subject} is no better than always answering {trivial}")
+    elif answers.loses_to_previous():
+        findings.warn(f"{subject} is no better than repeating the previous value")
 
 
 def _remarks(reported: list[str]) -> dict[str, list[str]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 import pyarrow as pa
@@ -24,6 +24,7 @@ _TRUTHS = ("false", "true")
 class Labels:
     """`is_present` has an entry for each row of the data; `cells` and `values` for each row that has a label."""
 
+    name: str  # of their column
     origin: str  # for messages, such as "column 'late'"
     is_present: np.ndarray
     cells: pa.ChunkedArray
@@ -53,10 +54,25 @@ class Labels:
         ambiguity = next((str(column.ambiguous) for column in columns if column.ambiguous), "")
         if len(units) > 1:
             ambiguity = f"the files have labels in different units, {' and '.join(units)}: convert them to one"
-        return cls(origin, is_present, cells, values, "".join(units), ambiguity)
+        return cls(name, origin, is_present, cells, values, "".join(units), ambiguity)
 
     def __len__(self) -> int:
         return len(self.values)
+
+    def only(self, is_kept: np.ndarray) -> Labels:
+        """The labels of some rows of the data, which all have one."""
+        among_labels = is_kept[self.is_present]
+        return replace(
+            self, is_present=is_kept, cells=self.cells.filter(among_labels), values=self.values[among_labels]
+        )
+
+    def names(self, classes: np.ndarray) -> dict[int, str]:
+        """The most frequent spelling of each class. `classes` has the class of each label."""
+        found, codes = words.read(self.cells)
+        class_of_text = np.zeros(len(found), int)
+        class_of_text[codes] = classes
+        rarest_first = np.argsort(np.bincount(codes, minlength=len(found)), kind="stable")
+        return dict(sorted({int(class_of_text[at]): found[at] for at in rarest_first}.items()))
 
     def distinct(self) -> tuple[list[str], np.ndarray, np.ndarray]:
         """The different texts, the number that each spells or NaN, and for each row the position of its text."""
@@ -89,10 +105,18 @@ class Labels:
         return values
 
 
-def table_of(file: str, labels: Sequence[str] | np.ndarray) -> Table:
+def of_common_rows(targets: Sequence[Labels]) -> list[Labels]:
+    """The labels of the rows that have one for every target."""
+    if len(targets) == 1:
+        return list(targets)
+    is_complete = np.logical_and.reduce([one.is_present for one in targets])
+    return [one.only(is_complete) for one in targets]
+
+
+def table_of(file: str, labels: Sequence[str] | np.ndarray, name: str = COLUMN) -> Table:
     """Labels that are not in a table, in the form that `Labels.read` takes."""
     cells = pa.chunked_array([pa.array(labels)])
-    return Table(file, {COLUMN: cells}, np.arange(1, len(labels) + 1), decimal_marks=["."])
+    return Table(file, {name: cells}, np.arange(1, len(labels) + 1), decimal_marks=["."])
 
 
 def _missing(

@@ -6,11 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from polyshare.data.options import PARAMETERS as READER_PARAMETERS
 from polyshare.data.options import Options
 from polyshare.inference.evaluation.failure import Failure, reported_as
 
 # The reader's other parameters only concern a training.
 PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates")
+PARAMETERS_OF_SCORES = ("positive", "time", "group")
 PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
 
 
@@ -37,25 +39,48 @@ class Request:
         return _reading(self.parameters)
 
     @property
-    def task(self) -> str | None:
-        """The parameter `task`, or else the task of a built-in trainer's model of a table."""
-        if "task" in self.parameters or not self.rules.get("reading"):
-            return self.parameters.get("task")
-        return "classification" if self.rules.get("classes") else "regression"
+    def of_predictor(self) -> dict[str, str]:
+        """The parameters that the predictor knows: those of the reader, and `text`."""
+        return {name: value for name, value in self.parameters.items() if name not in PARAMETERS_OF_SCORES}
+
+    @property
+    def positive(self) -> tuple[str, ...]:
+        """The labels in the parameter `positive`."""
+        return items_of(self.parameters["positive"]) if "positive" in self.parameters else ()
+
+    @property
+    def model_targets(self) -> list[str]:
+        """The names of the model's targets, if it has several."""
+        return list(self.rules.get("targets") or [])
+
+    @property
+    def is_task_decided(self) -> bool:
+        """Whether the request states the task, or a built-in trainer chose it."""
+        return "task" in self.parameters or bool(self.rules.get("reading"))
 
 
 def check_parameters(parameters: Mapping[str, str]) -> None:
     """Raises Failure naming a parameter that is unknown or invalid."""
-    allowed = (*PARAMETERS, *PARAMETERS_OF_FILES)
+    allowed = (*PARAMETERS, *PARAMETERS_OF_FILES, *PARAMETERS_OF_SCORES)
     for name in parameters:
         if name not in allowed:
             raise Failure("data", f"an evaluation has no parameter {name!r}; use {', '.join(allowed)}")
     with reported_as("data"):
         Options.of(_reading(parameters))
+    items_of(parameters.get("positive", ""))
+
+
+def items_of(text: str) -> tuple[str, ...]:
+    """The items of a parameter such as a,b or ["a", "b"]. Raises Failure."""
+    parse, rule = READER_PARAMETERS["drop"]
+    try:
+        return tuple(parse(text))
+    except ValueError as error:
+        raise Failure("data", f"{text!r} is not {rule}") from error
 
 
 def _reading(parameters: Mapping[str, str]) -> dict[str, str]:
-    return {name: value for name, value in parameters.items() if name != "text"}
+    return {name: value for name, value in parameters.items() if name not in ("text", *PARAMETERS_OF_SCORES)}
 
 
 def _as_typed(value: object) -> str:

@@ -20,9 +20,13 @@ Piece = tuple[int, list[Outputs]]  # a number of rows, and the outputs of their 
 class Rows:
     """The labelled rows of a dataset. `answer` runs the model on them, in the order of the labels."""
 
-    labels: Labels
+    labels: list[Labels]  # of each target, for the same rows
     answer: Callable[[], Iterator[Piece]]
     files: list[str]
-    target: str = ""  # the column of the labels
+    target: str = ""  # the columns of the labels
     groups: Cells | None = None  # the cells of the column `by`
     inherited: dict[str, str] = field(default_factory=dict)  # the training's parameters that changed rows or labels
+    previous: np.ndarray | None = None  # the position of the row before each row, if they have a time
+
+    def __len__(self) -> int:
+        return len(self.labels[0])

@@ -40,20 +40,33 @@ def of_folders(files: Sequence[Source], predictor: Predictor, charset: str | Non
     names = [unicodedata.normalize("NFC", one.folders[-1]).encode(errors="replace").decode() for one in shuffled]
     found = Labels.read([labels.table_of("the folders", names)], FOLDERS, _EVERY_NAME, report, set(names))
     labelled = [one for one, has_label in zip(shuffled, found.is_present, strict=True) if has_label]
-    return Rows(found, lambda: _answer_files(labelled, predictor, charset, report), [one.name for one in files])
+    return Rows([found], lambda: _answer_files(labelled, predictor, charset, report), [one.name for one in files])
 
 
 def of_arrays(files: Sequence[Source], predictor: Predictor, report: Report) -> Rows:
     """The rows of .npz files. Raises Failure or Unreadable."""
-    tables = [labels.table_of(source.name, _x_and_y(source)[1]) for source in files]
-    found = Labels.read(tables, "y", Options(), report)
-    masks = np.split(found.is_present, np.cumsum([len(table) for table in tables])[:-1])
+    arrays = [_x_and_y(source)[1] for source in files]
+    if len({y.shape[1] for y in arrays}) > 1:
+        raise Failure("labels", "the files have different numbers of targets in y: correct them")
+    targets = []
+    for at, name in enumerate(_target_names(arrays[0].shape[1], predictor)):
+        tables = [labels.table_of(source.name, y[:, at], name) for source, y in zip(files, arrays, strict=True)]
+        targets.append(Labels.read(tables, name, Options(), report))
+    found = labels.of_common_rows(targets)
+    masks = np.split(found[0].is_present, np.cumsum([len(y) for y in arrays])[:-1])
 
     def answer() -> Iterator[Piece]:
         for source, is_present in zip(files, masks, strict=True):
             yield from _answer_array(source, _x_and_y(source)[0][is_present], predictor, report)
 
     return Rows(found, answer, [one.name for one in files])
+
+
+def _target_names(count: int, predictor: Predictor) -> list[str]:
+    """The names of the columns of y, which are in the order of the model's targets."""
+    if count == len(predictor.targets):
+        return predictor.targets
+    return ["y"] if count == 1 else [f"y_{at}" for at in range(count)]
 
 
 def _is_intact(source: Source, report: Report) -> bool:
@@ -106,15 +119,16 @@ def _stacked(files: Sequence[Source], report: Report) -> np.ndarray:
 
 
 def _x_and_y(source: Source) -> tuple[np.ndarray, np.ndarray]:
+    """y has a column for each target."""
     arrays = formats.arrays(source)
     if "y" not in arrays:
         raise Failure("labels", f"{source.name} has {listed(arrays)}: save the labels as y")
     if "X" not in arrays:
         raise Failure("inputs", f"{source.name} has {listed(arrays)}: save the model's input as X")
     x, y = np.atleast_1d(arrays["X"], arrays["y"])
-    if len(x) != y.size or not len(x):
+    if len(x) not in (y.size, len(y)) or not y.size or not len(x):
         raise Failure("labels", f"{source.name}: X has {len(x)} rows and y {y.size} labels; each row needs one label")
-    return x, y.ravel().astype(np.float64 if y.dtype.kind in "fiu" else str)
+    return x, y.reshape(len(x), -1).astype(np.float64 if y.dtype.kind in "fiu" else str)
 
 
 def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: Report) -> Iterator[Piece]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,11 +19,13 @@ from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed, listed
 from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import target_column
+from polyshare.inference.evaluation import labels
 from polyshare.inference.evaluation.failure import Failure, reported_as
 from polyshare.inference.evaluation.inheritance import Inheritance
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.request import Request, items_of
 from polyshare.inference.evaluation.rows import SPLITS, Piece, Rows
+from polyshare.inference.evaluation.series import Series
 from polyshare.inference.predictor import Predictor
 
 _KEPT_BYTES = 256 * 1024**2  # of cells that stay in memory for the second pass; further files are read again
@@ -35,8 +37,7 @@ class _File:
 
     source: Source
     options: Options
-    labels: Table  # only their column
-    groups: list[Cells]  # of each part
+    columns: dict[str, Table]  # the labels, the groups and the time: a table of one column for each wanted name
     parts: list[Table] | None  # if there is room for them
 
 
@@ -48,13 +49,15 @@ class Tables:
         self._model = predictor.reader(Report(), request.reading)
         self._inheritance = Inheritance(self._model.options, request, report)
         self._options = self._inheritance.options
-        self._target = self._options.target
+        self._series = Series.of(request)
+        self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
             self._trained = self._model.trained_columns()
-        self._is_model_target = self._target is None and not request.blind and self._model.target is not None
+        own = request.model_targets if self._model.target is None else [self._model.target]
+        self._is_model_target = bool(own) and not self._targets and not request.blind
         if self._is_model_target:
-            self._target = self._model.target
+            self._targets = own
         self._expected = self._expected_header()
         self._first: Table | None = None  # the beginning of the first file that has labels
         self._unlabelled: list[Table] = []
@@ -62,30 +65,57 @@ class Tables:
 
     def read(self, splits: layout.Splits, everything: Sequence[Source]) -> Rows:
         """The rows of the first of SPLITS that has labels."""
-        if self._target is None:
-            self._target = self._guess(splits, everything)
+        if not self._targets:
+            self._targets = [self._guess(splits, everything)]
+        elif "target" in self._request.parameters:
+            self._targets = self._stated_targets(splits)
+            self._expected = self._expected_header()
         files = self._first_labelled(splits)
         for table in self._unlabelled:
-            self._report.warn(f"{table.file} has no column {self._target!r}, so its rows are not scored")
-        (name,) = files[0].labels.columns
-        classes = [] if self._request.blind else list(map(str, self._predictor.classes))
-        tables = [file.labels.renamed([name]) for file in files]
-        labels = self._inheritance.labels(tables, partial(Labels.read, tables, f"column {name!r}", classes=classes))
-        groups = None
-        if self._request.by is not None:
-            groups = _joined([cells for file in files for cells in file.groups]).filter(labels.is_present)
-        names = [file.source.name for file in files]
+            self._report.warn(f"{table.file} has no column {self._targets[0]!r}, so its rows are not scored")
+        found = labels.of_common_rows([self._labels(files, target) for target in self._targets])
+        is_scored = found[0].is_present
+        shared = [name for name in self._series.columns if all(name in file.columns for file in files)]
+        series = {name: [file.columns[name].renamed([name]) for file in files] for name in shared}
         return Rows(
-            labels, lambda: self._answer(files, labels.is_present), names, name, groups, self._inheritance.decisive
+            found,
+            lambda: self._answer(files, is_scored),
+            [file.source.name for file in files],
+            target=", ".join(one.name for one in found),
+            groups=self._groups(files, is_scored),
+            inherited=self._inheritance.decisive,
+            previous=self._series.previous_rows(series, is_scored, self._model.options, self._report),
         )
+
+    def _labels(self, files: Sequence[_File], target: str) -> Labels:
+        (name,) = files[0].columns[target].columns
+        classes = [] if self._request.blind else list(map(str, self._predictor.classes))
+        tables = [file.columns[target].renamed([name]) for file in files]
+        return self._inheritance.labels(tables, partial(Labels.read, tables, f"column {name!r}", classes=classes))
+
+    def _groups(self, files: Sequence[_File], is_scored: np.ndarray) -> Cells | None:
+        if (by := self._request.by) is None:
+            return None
+        return _joined([texts(_cells(file.columns[by])) for file in files]).filter(is_scored)
+
+    def _stated_targets(self, splits: layout.Splits) -> list[str]:
+        """The parameter `target` is a list of columns, unless a column has this whole name."""
+        (stated,) = self._targets
+        if "," not in stated:
+            return [stated]
+        sources = next(splits[split] for split in SPLITS if splits.get(split))
+        with suppress(Unreadable):  # the file can need the layout of the training
+            if self._first_part(min(sources, key=layout.rank), self._options).find(stated):
+                return [stated]
+        return list(dict.fromkeys(items_of(stated)))
 
     def _expected_header(self) -> Expected:
         if self._trained:
             return replace(self._model.expected(), texts=False)
         # A target that is a cell would make its row the header, so a blind evaluation gives no hint.
-        if self._target and not self._target.isdecimal() and not self._request.blind:
-            return Expected(names=[self._target])
-        return Expected()
+        if self._request.blind:
+            return Expected()
+        return Expected(names=[name for name in self._targets if name and not name.isdecimal()])
 
     def _parts(self, source: Source, options: Options, report: Report) -> Iterator[Table]:
         return parts.read(source, options, report, self._expected)
@@ -140,37 +170,51 @@ class Tables:
         return found
 
     def _first_pass(self, source: Source, *, is_required: bool) -> _File | None:
-        """The labels and the groups of a file; None if it has no labels."""
+        """The labels, the groups and the times of a file; None if it has no labels."""
         notes = Report()  # kept only if the file is used
-        labels: list[Table] = []
-        groups: list[Cells] = []
+        pieces: list[dict[str, Table]] = []
         kept: list[Table] = []
         options = self._inheritance.options_of_file(source.name, partial(self._first_part, source), self._fits_training)
         for part in self._parts(source, options, notes):
             table, name = self._located(part, notes)
-            if name is None and labels:
-                raise Unreadable(f"the rows from {table.where(0)} on have no column {self._target!r}: add it")
+            if name is None and pieces:
+                raise Unreadable(f"the rows from {table.where(0)} on have no column {self._targets[0]!r}: add it")
             if name is None:
                 if is_required:
                     self._unlabelled.append(table.head(0))
                 return None
             if self._first is None:
                 self._first = table.head(0)
-            if not is_required and not labels and len(table.columns) != len(self._first.columns):
+            if not is_required and not pieces and len(table.columns) != len(self._first.columns):
                 raise Unreadable(f"{table.file} has other columns than {self._first.file}")
-            self._check_inputs(table, name)
-            labels.append(replace(table, columns={name: table.columns[name]}, originals={}, habits=None))
-            if self._request.by is not None:
-                groups.append(texts(table.columns[table.need(self._request.by, ". Choose one of them for --by")]))
+            targets = self._label_columns(table, name)
+            self._check_inputs(table, targets.values())
+            pieces.append({wanted: _only(table, own) for wanted, own in (self._key_columns(table) | targets).items()})
             self._bytes_read += sum(cells.nbytes for cells in part.columns.values())
             if self._bytes_read <= _KEPT_BYTES:
                 kept.append(part)
         self._report.lines |= notes.lines
-        return _File(source, options, _as_one(labels), groups, kept if len(kept) == len(labels) else None)
+        shared = [name for name in pieces[0] if all(name in piece for piece in pieces)]
+        columns = {name: _as_one([piece[name] for piece in pieces]) for name in shared}
+        return _File(source, options, columns, kept if len(kept) == len(pieces) else None)
+
+    def _label_columns(self, table: Table, first: str | None) -> dict[str, str]:
+        """The table's own name for each target. `_located` has found the first."""
+        advice = ". Name the columns of the labels with --param target=A,B"
+        others = {name: table.need(name, advice) for name in self._targets[1:]}
+        return {self._targets[0]: first or table.need(self._targets[0], advice), **others}
+
+    def _key_columns(self, table: Table) -> dict[str, str]:
+        """The table's own names for the columns of the groups and the time. Those of the training are optional."""
+        found = {name: own for name in self._series.columns if (own := table.find(name))}
+        found |= {name: table.need(name, ". Choose one of them for the parameter") for name in self._series.stated}
+        if (by := self._request.by) is not None:
+            found[by] = table.need(by, ". Choose one of them for --by")
+        return found
 
     def _located(self, table: Table, report: Report) -> tuple[Table, str | None]:
-        """The table, with names if it has none and they are known, and its column of labels."""
-        target = self._target or ""
+        """The table, with names if it has none and they are known, and the column of its first target."""
+        target = self._targets[0]
         if table.has_header and (name := table.find(target)):
             return table, name
         if not table.has_header and self._first is not None and self._first.has_header:
@@ -183,33 +227,38 @@ class Tables:
             return table, None  # in a table of another width, the target's position means nothing
         return table, table.find(target)
 
-    def _check_inputs(self, table: Table, label: str) -> None:
-        if table.has_header and label in map(table.find, self._wanted_columns()):
+    def _check_inputs(self, table: Table, targets: Iterable[str]) -> None:
+        for label in sorted(self._input_columns(table).intersection(targets)):
             raise Failure(
                 "inputs",
                 f"the model takes column {label!r} as an input, but that column has the labels. If it is a feature, "
                 "name the column of the labels with --param target=COLUMN",
             )
 
-    def _wanted_columns(self) -> list[str]:
-        """The columns that the model takes by name."""
+    def _input_columns(self, table: Table) -> set[str]:
+        """The columns of a table that the model takes by name."""
+        if not table.has_header:
+            return set()
         stated = self._request.parameters.get("text")
-        return [*self._predictor.columns, *(stated.split(",") if stated else [])]
+        wanted = [*self._predictor.columns, *(stated.split(",") if stated else [])]
+        return {own for name in wanted if (own := table.find(name))}
 
     def _no_labels(self) -> Failure:
+        target = self._targets[0]
         if not self._unlabelled:
-            return Failure("labels", f"no table has a column {self._target!r}: name one with --param target=COLUMN")
+            return Failure("labels", f"no table has a column {target!r}: name one with --param target=COLUMN")
         table = self._unlabelled[0]
         purpose = ", which the model was trained to predict" if self._is_model_target else ""
         return Failure(
             "labels",
-            f"{table.file} has no column {self._target!r}{purpose}; it has {listed(table.columns, 20)}. "
+            f"{table.file} has no column {target!r}{purpose}; it has {listed(table.columns, 20)}. "
             "Name the column of the labels with --param target=COLUMN",
         )
 
     def _answer(self, files: Sequence[_File], is_present: np.ndarray) -> Iterator[Piece]:
         """The second pass."""
-        parameters = {**self._inheritance.of_features([file.labels for file in files]), **self._request.parameters}
+        inherited = self._inheritance.of_features([file.columns[self._targets[0]] for file in files])
+        parameters = inherited | self._request.of_predictor
         start = 0
         for file in files:
             for part in file.parts or self._parts(file.source, file.options, Report()):
@@ -223,14 +272,18 @@ class Tables:
                 yield len(features), [batch.outputs for batch in batches]
 
     def _features(self, part: Table) -> Table:
-        """The table without its labels, its dropped columns, and a column of groups that is no input."""
+        """The table without its labels and its dropped columns. Groups and times stay if they can be inputs."""
         table, label = self._located(part, Report())
-        removed = {label, *map(table.need, Options.of(self._request.reading).drop)}
+        removed = {
+            *self._label_columns(table, label).values(),
+            *map(table.need, Options.of(self._request.reading).drop),
+        }
         columns = {name: cells for name, cells in table.columns.items() if name not in removed}
-        group = None if self._request.by is None else table.find(self._request.by)
-        is_input = group in map(table.find, self._wanted_columns()) and table.has_header
-        if group in columns and not is_input and self._has_surplus(columns.keys() - table.unnamed):
-            del columns[group]
+        inputs = self._input_columns(table)
+        others = [*map(table.find, self._request.model_targets), *reversed(self._key_columns(table).values())]
+        for name in others:
+            if name in columns and name not in inputs and self._has_surplus(columns.keys() - table.unnamed):
+                del columns[name]
         if not columns:
             raise Failure("inputs", f"{table.file} has only the column of the labels: add the model's inputs")
         return replace(table, columns=columns, originals={}, margin=0)
@@ -238,7 +291,7 @@ class Tables:
     def _has_surplus(self, columns: set[str]) -> bool:
         """Whether these are more columns than the model takes by position."""
         if self._model.encoding:
-            return len(columns) > len(self._model.trained_columns()) - 1
+            return len(columns) > len(self._model.trained_columns()) - max(len(self._request.model_targets), 1)
         return len(columns) > sum(one.width or 1 for one in self._predictor.inputs)
 
 
@@ -249,6 +302,15 @@ def _by_position(table: Table, names: Sequence[str], target: str, report: Report
             if (named := encoding.by_position(table, [names], report)) is not table:
                 return replace(named, has_header=True)
     return table
+
+
+def _only(table: Table, name: str) -> Table:
+    return replace(table, columns={name: table.columns[name]}, originals={}, habits=None)
+
+
+def _cells(table: Table) -> Cells:
+    (cells,) = table.columns.values()
+    return cells
 
 
 def _as_one(tables: Sequence[Table]) -> Table:

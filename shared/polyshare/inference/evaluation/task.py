@@ -1,74 +1,48 @@
-"""Decides which output is a model's answer, and whether that is a class or a quantity."""
+"""Decides whether a model's answer is a class or a quantity, and puts it beside the labels."""
 
 from __future__ import annotations
 
-import json
 import math
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 import numpy as np
 
-from polyshare.data.report import Report, listed
-from polyshare.inference.evaluation import classes
+from polyshare.data.report import Report
+from polyshare.data.scores import MAX_CLASS_SCORES, ClassScores
+from polyshare.inference.evaluation import classes, comparison
 from polyshare.inference.evaluation.classes import Classes
+from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.predictor import Predictor
-from polyshare.inference.tensors import Tensor
+from polyshare.inference.evaluation.output import SUPPORTED, Batch, Output
+from polyshare.inference.evaluation.request import Request
 
-_PRETRAINED = {"classification": "label", "score": "logits"}  # the answer of each task
 _QUANTITIES = "prediction"  # the output of the translation of a regressor
+_SEVERAL = "If the model has several targets, name their columns in its order with --param target=A,B"
 _LARGEST = 1e100  # of a quantity: the sum of its squares must be finite
-_SUPPORTED = "an evaluation needs a model that answers each row with one class or one number"
-
-
-@dataclass(frozen=True)
-class Output:
-    """The output with a model's answers."""
-
-    name: str
-    is_label: bool
-    is_probability: bool  # or other scores of classes, by the certificate
-
-    @classmethod
-    def of(cls, predictor: Predictor, rules: Mapping[str, Any], certificate: Path) -> Output:
-        """Raises Failure if the model has no such output."""
-        if processing := rules.get("processing"):
-            if (name := _PRETRAINED.get(processing["task"])) is None:
-                raise Failure("task", f"the model's task is {processing['task']}; {_SUPPORTED}")
-            return cls(name, name == "label", is_probability=False)
-        outputs = [one for one in predictor.outputs if one.is_array]
-        named = [one for one in outputs if one.name == "label" and len(outputs) > 1]
-        labels = named or [one for one in outputs if _can_be_label(one, predictor.classes)]
-        candidates = labels or outputs
-        if len(candidates) != 1:
-            names = listed(one.name for one in predictor.outputs)
-            raise Failure("task", f"the model has the outputs {names}; {_SUPPORTED}")
-        name = candidates[0].name
-        if name == "features":
-            raise Failure("task", f"the model transforms rows into features; {_SUPPORTED}")
-        return cls(name, bool(labels), name in _probabilities(certificate))
 
 
 class Task:
-    """Turns a model's outputs and the labels into the arrays that are scored. All methods raise Failure.
+    """Collects a model's answers for one target. All methods raise Failure.
 
-    `first` is the output for the first rows, which shows its size. `stated` is the parameter `task`.
+    `first` has the outputs for the first rows, which show their sizes. `known` are the model's classes.
     """
 
     def __init__(
-        self, output: Output, first: np.ndarray, known: list[Any], labels: Labels, stated: str | None, report: Report
+        self, output: Output, first: Batch, known: list[Any], labels: Labels, request: Request, report: Report
     ) -> None:
-        self._output, self._labels, self._stated, self._report = output, labels, stated, report
-        self._shape = first.shape[1:]
+        self._output, self._labels, self._request, self._report = output, labels, request, report
+        self._shape = first.answers.shape[1:]
         self._width = math.prod(self._shape)
         self._classes = Classes.named(known) if known else None
-        self.classifies = self._classifies(first, stated)
+        self._answers: list[np.ndarray] = []
+        self._scores: list[np.ndarray] = []
+        stated = request.parameters.get("task")
+        self.classifies = self._classifies(first.answers, stated)
         if stated and self.classifies != (stated == "classification"):
             raise Failure("task", f"the model's output {output.name!r} doesn't fit task={stated}: remove the parameter")
+        if request.positive and not self.classifies:
+            raise Failure("task", "the model predicts a quantity, so it has no positive class: remove the parameter")
         if self.classifies and not output.is_label:
             count = max(self._width, 2)
             self._classes = Classes.named(known) if len(known) == count else Classes.numbered(count)
@@ -78,26 +52,30 @@ class Task:
         elif self._classes:
             classes.match(labels, self._classes, Report())
 
-    def answers(self, output: np.ndarray) -> np.ndarray:
-        """One value for each row of a batch."""
-        if output.shape[1:] != self._shape:
-            raise Failure("task", f"the size of the output {self._output.name!r} varies; {_SUPPORTED}")
-        rows = output.reshape(len(output), -1)
-        return np.asarray(rows.argmax(1) if self._width > 1 else rows[:, 0])
+    def add(self, batch: Batch) -> None:
+        if batch.answers.shape[1:] != self._shape:
+            raise Failure("task", f"the size of the output {self._output.name!r} varies; {SUPPORTED}")
+        rows = batch.answers.reshape(len(batch.answers), -1)
+        self._answers.append(rows.argmax(1) if self._width > 1 else rows[:, 0])
+        scores = batch.scores if self._output.is_label else rows
+        if scores is not None and self._are_class_scores(scores) and not self._has_too_many_scores():
+            self._scores.append(scores)
 
-    def of_quantities(self, answers: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """The true and the predicted numbers."""
+    def compare(self) -> Comparison:
+        answers = np.concatenate(self._answers)
+        return self._of_classes(answers) if self.classifies else self._of_quantities(answers)
+
+    def _of_quantities(self, answers: np.ndarray) -> Comparison:
         true, predicted = self._labels.quantities(self._report), answers.astype(np.float64)
         if np.abs(true).max() > _LARGEST:
             raise Failure("labels", f"{self._labels.origin} has a number above {_LARGEST:g}: correct it")
         if np.abs(predicted).max() > _LARGEST:
             raise Failure("model", f"the model answers with infinity, or a number above {_LARGEST:g}: check its inputs")
-        if self._stated is None and np.array_equal(np.unique(true), (0, 1)):
+        if not self._request.is_task_decided and np.array_equal(np.unique(true), (0, 1)):
             self._report.warn("all labels are 0 or 1, and are scored as quantities (--param task=classification)")
-        return true, predicted
+        return Comparison(comparison.of_quantities(true, predicted))
 
-    def of_classes(self, answers: np.ndarray) -> tuple[np.ndarray, np.ndarray, list[str]]:
-        """The positions of the true and of the predicted classes, and the names of the model's classes."""
+    def _of_classes(self, answers: np.ndarray) -> Comparison:
         known = self._classes
         if self._output.is_label or known is None:
             known, answers = self._positions(answers)
@@ -106,20 +84,42 @@ class Task:
         elif known.are_positions:
             self._report.notice("the model has no names for its classes: its answer is the position of its top score")
         true = classes.match(self._labels, known, self._report, are_all=self._classes is not None)
-        return true, answers, known.names
+        names = self._labels.names(true)
+        positive = classes.positive(true, names, self._request.positive, self._labels.origin, self._report)
+        return Comparison(comparison.of_classes(true, answers, self._class_scores(), positive), known.names, names)
+
+    def _are_class_scores(self, scores: np.ndarray) -> bool:
+        """Whether there is a score for each class, or a single one for two classes."""
+        if not self.classifies or self._classes is None:
+            return False
+        return max(int(scores.shape[1]), 2) == len(self._classes.names)
+
+    def _has_too_many_scores(self) -> bool:
+        return self._classes is not None and len(self._labels) * len(self._classes.names) > MAX_CLASS_SCORES
+
+    def _class_scores(self) -> ClassScores | None:
+        are_complete = len(self._scores) == len(self._answers) and len({one.shape[1] for one in self._scores}) == 1
+        if self._classes is not None and are_complete:
+            return ClassScores.of(np.arange(len(self._classes.names)), np.concatenate(self._scores))
+        reason = "the model gives no score for each of its classes"
+        if self._has_too_many_scores():
+            reason = f"the rows times the classes exceed {MAX_CLASS_SCORES:,}"
+        self._report.notice(f"there is no ROC AUC and no average precision, because {reason}")
+        return None
 
     def _classifies(self, first: np.ndarray, stated: str | None) -> bool:
         name = self._output.name
         if self._width != 1:
             is_vector = self._width > 1 and self._width in self._shape
             if self._output.is_label or name == _QUANTITIES or not is_vector:
-                raise Failure("task", f"the output {name!r} has {self._width} values for each row; {_SUPPORTED}")
+                raise Failure("task", f"the output {name!r} has {self._width} values for each row. {_SEVERAL}")
             are_scores = self._output.is_probability or self._classes is not None
             if not (are_scores or stated or self._fits_labels()):
                 raise Failure(
                     "task",
                     f"the output {name!r} has {self._width} numbers for each row, and the labels don't have as many "
-                    "classes. If these numbers are scores of classes, use --param task=classification",
+                    "classes. If these numbers are scores of classes, use --param task=classification. "
+                    f"{_SEVERAL}",
                 )
             return True
         if self._output.is_label:
@@ -161,18 +161,5 @@ class Task:
         return Classes(known.names + [texts[at] for at in others], known.are_positions), positions[codes]
 
 
-def _can_be_label(output: Tensor, known: list[Any]) -> bool:
-    """Whether an output has classes. A row of several whole numbers has the scores of a quantised model instead."""
-    if output.dtype == "string" or (output.name == "label" and known):
-        return True
-    return not output.dtype.startswith("float") and output.width in (1, None)
-
-
 def _are_below(answers: np.ndarray, count: int) -> bool:
     return answers.dtype.kind in "iu" and answers.min() >= 0 and answers.max() < count
-
-
-def _probabilities(certificate: Path) -> Iterable[str]:
-    """The outputs that come from a sigmoid or a softmax."""
-    outputs = json.loads(certificate.read_bytes())["outputs"]
-    return [one["name"] for one in outputs if one.get("probability") or one["role"] == "scores"]

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from polyshare.api import Evaluation, Leaderboard, Ranked, Ranking, Score
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, State
-from polyshare.domain.scores import MAIN_METRICS, METRICS, merit
+from polyshare.domain.scores import MAIN_METRICS, check_metric, merit
 from polyshare.errors import Invalid
 from polyshare.operations.evaluation_rule import has_input
 from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.views import MOST_LISTED, seen
 
 
 def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") -> Leaderboard:
     """Rank the models that the caller can read. The default metric is accuracy, or r2. Raises NotFound, Invalid."""
-    if metric not in ("", *METRICS):
-        raise Invalid(f"unknown metric {metric[:50]!r}; supported: {', '.join(METRICS)}")
+    if metric:
+        check_metric(metric)
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         dataset, _ = find_evaluable(connection, caller, reference, now)
@@ -27,39 +30,60 @@ def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") 
         usable = has_input(dataset.id), assets.c.state == State.EVALUATED, assets.c.revoked.is_(None)
         found = seen(connection, caller, usable, now, MOST_LISTED + 1)
     readable = [one for one in found[:MOST_LISTED] if one.translation is not None and "model" not in one.erased]
-    rankings = [_ranking(comparable, metric) for comparable in _comparable(readable)]
-    rankings.sort(key=lambda ranking: -len(ranking.places))
+    rankings = [_ranking(comparable, metric) for comparable in _comparable(readable, metric)]
+    rankings.sort(key=lambda ranking: (bool(metric) and ranking.metric != metric, -len(ranking.places)))
     if metric and rankings and metric not in [ranking.metric for ranking in rankings]:
-        known = ", ".join(readable[0].scores)
-        raise Invalid(f"no model has the metric {metric} on {dataset.reference}: sort by one of {known}")
+        raise Invalid(f"no model has the metric {metric} on {dataset.reference}: {why_missing(readable[0], metric)}")
     hidden = sum(one.translation is None for one in found)
     return Leaderboard(dataset.reference, rankings, hidden, truncated=len(found) > MOST_LISTED)
 
 
-def _comparable(newest_first: Iterable[Evaluation]) -> list[list[Evaluation]]:
-    """Groups of evaluations with the same metrics, labels and rows. Each has the newest one of a translation."""
-    groups: dict[object, dict[str | None, Evaluation]] = {}
+def _comparable(newest_first: Iterable[Evaluation], wanted: str) -> list[list[Evaluation]]:
+    """Groups of evaluations with the same labels and rows that have one metric. Each has a translation's newest one."""
+    newest: dict[object, Evaluation] = {}
     for one in newest_first:
-        key = tuple(one.scores), one.target, one.rows, frozenset(one.reading.items())
-        groups.setdefault(key, {}).setdefault(one.translation, one)
-    return [list(group.values()) for group in groups.values()]
+        newest.setdefault((_basis(one), one.translation), one)
+    groups: dict[object, list[Evaluation]] = {}
+    for one in newest.values():
+        groups.setdefault((_basis(one), _metric(one, wanted)), []).append(one)
+    return list(groups.values())
+
+
+def _basis(one: Evaluation) -> object:
+    """It is equal for evaluations of the same task, labels and rows."""
+    return _metric(one, ""), one.target, one.rows, frozenset(one.reading.items())
+
+
+def _metric(one: Evaluation, wanted: str) -> str:
+    return next(name for name in (wanted, *MAIN_METRICS) if one.score(name))
 
 
 def _ranking(comparable: list[Evaluation], wanted: str) -> Ranking:
-    metric = next(name for name in (wanted, *MAIN_METRICS) if name in comparable[0].scores)
-    ordered = sorted(comparable, key=lambda one: (-merit(metric, one.scores[metric].value), one.created))
+    metric = _metric(comparable[0], wanted)
+    unranked = _places(comparable, metric)
+    unranked.sort(key=lambda place: (-merit(metric, place.scores[metric].value), place.evaluation.created))
     ranks: dict[float, int] = {}
     better: list[tuple[int, Score]] = []
     places: list[Ranked] = []
-    for one in ordered:
-        if "model" in one.revoked:
+    for place in unranked:
+        if "model" in place.evaluation.revoked:
             continue
-        score = one.scores[metric]
+        score = place.scores[metric]
         rank = ranks.setdefault(score.value, len(places) + 1)
         overlaps = {other_rank for other_rank, other in better if other_rank < rank and _overlap(score, other)}
-        places.append(Ranked(rank, one, sorted(overlaps)))
+        places.append(replace(place, rank=rank, overlaps=sorted(overlaps)))
         better.append((rank, score))
-    return Ranking(metric, places + [Ranked(None, one) for one in ordered if "model" in one.revoked])
+    return Ranking(metric, places + [place for place in unranked if "model" in place.evaluation.revoked])
+
+
+def _places(comparable: list[Evaluation], metric: str) -> list[Ranked]:
+    """Places without ranks. The client of 0.4 looks up each metric of the first evaluation in all others."""
+    each = [one.scores | {metric: score} for one in comparable if (score := one.score(metric))]
+    shared = [name for name in each[0] if all(name in scores for scores in each)]
+    return [
+        Ranked(None, replace(one, scores={name: scores[name] for name in shared}), scores=scores)
+        for one, scores in zip(comparable, each, strict=True)
+    ]
 
 
 def _overlap(one: Score, other: Score) -> bool:

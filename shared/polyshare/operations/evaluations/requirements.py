@@ -6,7 +6,6 @@ Each row of `requirements` is a change. The newest one for an alias and a datase
 from __future__ import annotations
 
 import math
-import operator
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,26 +13,26 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import Require, Requirement, Unrequire
+from polyshare.api import Evaluation, Require, Requirement, Unrequire
 from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
 from polyshare.catalogue.tables import aliases, assets, requirements
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role, State
-from polyshare.domain.conditions import Condition, read_conditions
+from polyshare.domain.bounds import Bound, read_bounds
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
-from polyshare.domain.scores import ERRORS, METRICS, merit, read_inherited
+from polyshare.domain.scores import PARTNER_METRICS, check_metric, merit
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations import journal
 from polyshare.operations.access import chosen_translation, current_aliases, note
 from polyshare.operations.documents import REQUIREMENT
 from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
 from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.parameters import check_parameters
-from polyshare.operations.evaluations.views import result_of, scores_of
+from polyshare.operations.evaluations.views import result_of, view_of
 
 REQUIRED = "requirement"  # a change in the journal
-_OPERATORS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _later = requirements.alias()
 _SAME = [_later.c[name] == requirements.c[name] for name in ("organisation", "name", "alias", "dataset")]
 HOLDS = requirements.c.terms.is_not(None) & ~sa.exists().where(*_SAME, _later.c.at > requirements.c.at)
@@ -55,17 +54,11 @@ class _Scored:
 
 def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, body: Require) -> None:
     """Set the requirement of an alias on one dataset. The model and its aliases must be locked. Raises Invalid."""
-    conditions = [condition for text in body.where for condition in read_conditions(text)]
-    if not conditions and not body.no_worse:
+    bounds = [bound for text in body.where for bound in read_bounds(text)]
+    if not bounds and not body.no_worse:
         raise Invalid("a requirement needs a bound, such as --where 'f1>=0.9', or a metric for --no-worse")
-    for metric in (*(condition.name for condition in conditions), *body.no_worse):
-        if metric not in METRICS:
-            raise Invalid(f"unknown metric {metric[:50]!r}; supported: {', '.join(METRICS)}")
-    if any(condition.operator not in _OPERATORS for condition in conditions):
-        raise Invalid(f"a bound compares with one of {' '.join(_OPERATORS)}")
-    for bound in conditions:
-        if bound.name not in ERRORS and float(bound.value) > 1:
-            raise Invalid(f"{bound.name} is at most 1: write 90% as 0.9")
+    for metric in body.no_worse:
+        check_metric(metric)
     check_parameters(body.parameters)
     dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now(), model.organisation)
     if dataset.kind != Kind.DATASET:
@@ -74,9 +67,12 @@ def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asse
         raise Conflict(f"{body.dataset} is unfinished, revoked or erased: choose another version")
     if grant and body.parameters:
         raise Invalid(f"the owner of {body.dataset} chooses how it is read: leave out the parameters")
+    metrics = {*(bound.metric for bound in bounds), *body.no_worse}
+    if grant and not metrics.issubset(PARTNER_METRICS):
+        raise Invalid(f"you can't read {body.dataset}, so you get only these metrics: {', '.join(PARTNER_METRICS)}")
     terms = {
         "dataset": dataset.reference,
-        "where": [f"{one.name}{one.operator}{one.value}" for one in conditions],
+        "where": list(map(str, bounds)),
         "no_worse": body.no_worse,
         "parameters": body.parameters,
         "rounded_for": grant.organisation if grant else None,
@@ -158,8 +154,9 @@ def _check(
     if not _is_usable(get_asset(connection, requirement.dataset_id)):
         raise Conflict("that dataset was revoked or erased, so an admin must change the requirement")
     candidate = _scored(connection, caller, requirement, model, now)
-    for text in requirement.where:
-        _check_bound(candidate, *read_conditions(text))
+    for bound in _bounds(requirement):
+        if not bound.holds_for(candidate.scores[bound.metric]):
+            raise Conflict(f"{candidate.show(bound.metric)} is not {bound.operator} {bound.value}")
     if not requirement.no_worse or rival is None:
         return
     incumbent = _scored(connection, caller, requirement, rival, now)
@@ -170,32 +167,39 @@ def _check(
             raise Conflict(f"{candidate.show(metric)} is worse than {incumbent.show(metric)}")
 
 
-def _check_bound(scored: _Scored, bound: Condition) -> None:
-    if not _OPERATORS[bound.operator](scored.scores[bound.name], float(bound.value)):
-        raise Conflict(f"{scored.show(bound.name)} is not {bound.operator} {bound.value}")
+def _bounds(requirement: Requirement) -> list[Bound]:
+    return [bound for text in requirement.where for bound in read_bounds(text)]
 
 
 def _scored(connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, now: float) -> _Scored:
     """The scores of the translation that the alias would serve. Raises Conflict if it lacks one that is required."""
     found = _evaluation(connection, requirement, model, now)
+    command = _evaluate_command(requirement, model)
     if found is None:
-        command = _evaluate_command(requirement, model)
         raise Conflict(f"{model.reference} has no evaluation with the required options. Run: {command}")
-    are_rounded = requirement.rounded_for is not None  # exact ones could be found by trying bounds
-    scores = {metric: score.value for metric, score in scores_of(found, are_rounded=are_rounded).items()}
-    bounded = [read_conditions(text)[0].name for text in requirement.where]
-    if missing := [metric for metric in (*bounded, *requirement.no_worse) if metric not in scores]:
-        raise Conflict(f"{model.reference} has no {missing[0]}, only {', '.join(scores)}")
     is_read = connection.scalar(sa.select(assets.c.id).where(assets.c.id == found.id, reads_evaluation(caller, now)))
     is_shown = is_read is not None or requirement.rounded_for in caller.organisations
+    # A partner could find exact scores by trying bounds.
+    view = view_of(connection, caller, found, now, for_partner=requirement.rounded_for is not None)
+    _check_rows(view, model, is_shown=is_shown)
+    scores = {}
+    for metric in (*(bound.metric for bound in _bounds(requirement)), *requirement.no_worse):
+        if (score := view.score(metric)) is None:
+            reason = why_missing(view, metric, command) if is_shown else f"ask a reader of the dataset to run {command}"
+            raise Conflict(f"{model.reference} has no {metric}: {reason}")
+        scores[metric] = score.value
     result = result_of(found)
-    if inherited := read_inherited(result):
-        flags = _as_flags(inherited) if is_shown else f"--param {', '.join(inherited)}"
+    return _Scored(model, scores, (result.get("target"), result.get("rows")), is_shown)
+
+
+def _check_rows(view: Evaluation, model: Asset, *, is_shown: bool) -> None:
+    """Raises Conflict if the model chose its own rows or labels, which could be easier ones."""
+    if view.inherited:
+        flags = _as_flags(view.inherited) if is_shown else f"--param {', '.join(view.inherited)}"
         raise Conflict(
             f"the training of {model.reference} chose the scored rows or labels, with {flags}. If that is right for "
             "this dataset, an admin must add it to the requirement. Then evaluate the model with it"
         )
-    return _Scored(model, scores, (result.get("target"), result.get("rows")), is_shown)
 
 
 def _evaluate_command(requirement: Requirement, model: Asset) -> str:

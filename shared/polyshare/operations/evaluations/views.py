@@ -5,19 +5,20 @@ A partner who can't read the dataset gets the fields that `_for_partner` lists. 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.api import Evaluation, EvaluationPart, Evaluations, Score
+from polyshare.api import Evaluation, EvaluationPart, Evaluations, Group, Score
 from polyshare.catalogue.assets import Asset, read_asset
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
+from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.metadata import Metadata, Scalar
-from polyshare.domain.scores import OVERLAP, read_inherited, read_scores, rounded
+from polyshare.domain.scores import CLASS, OVERLAP, PARTNER_METRICS, POSITIVE, read_inherited, read_scores, rounded
 from polyshare.errors import Invalid
 from polyshare.jobs.channels import TEST, TRANSLATION
 from polyshare.jobs.evaluation import PROBLEM
@@ -82,24 +83,36 @@ def seen(
     return found
 
 
+def view_of(connection: sa.Connection, caller: Caller, asset: Asset, now: float, *, for_partner: bool) -> Evaluation:
+    """An evaluation as a partner or as a reader sees it. This doesn't check whether the caller is one."""
+    show = _for_partner if for_partner else _for_reader
+    return show(asset, _inputs(connection, caller, [asset.id], now)[asset.id])
+
+
 def result_of(asset: Asset) -> dict[str, Scalar]:
     """The metadata of an evaluation's result; empty until it has one."""
     return dict(Metadata.from_json(asset.result_metadata).values()) if asset.result_metadata else {}
 
 
-def scores_of(asset: Asset, *, are_rounded: bool) -> dict[str, Score]:
+def _scores_of(asset: Asset, *, are_rounded: bool) -> dict[str, Score]:
     """Empty unless the evaluation has succeeded."""
     found = read_scores(result_of(asset)) if asset.state == State.EVALUATED else {}
     if are_rounded:
-        return {metric: Score(rounded(metric, parts["value"])) for metric, parts in found.items()}
+        return {metric: Score(rounded(metric, found[metric]["value"])) for metric in PARTNER_METRICS if metric in found}
     return {metric: Score(**parts) for metric, parts in found.items()}
+
+
+def _classes_of(result: Mapping[str, Scalar]) -> list[Group]:
+    """The scores of each class. They are only for readers of the dataset."""
+    count = sum(name.startswith(CLASS) for name in result)
+    return [decoding.decode(str(result[f"{CLASS}{at}"]), Group) for at in range(count)]
 
 
 def _for_partner(asset: Asset, inputs: _Inputs) -> Evaluation:
     error = None
     if asset.state == State.FAILED:
         error = PARTNER_ERRORS.get(str(result_of(asset).get(PROBLEM)), OTHER_ERROR)
-    return replace(_identity(asset, inputs), rounded=True, scores=scores_of(asset, are_rounded=True), error=error)
+    return replace(_identity(asset, inputs), rounded=True, scores=_scores_of(asset, are_rounded=True), error=error)
 
 
 def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
@@ -109,7 +122,9 @@ def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
         warnings.insert(0, f"the model was trained on {overlap}, so its scores can be too high")
     return replace(
         _identity(asset, inputs),
-        scores=scores_of(asset, are_rounded=False),
+        scores=_scores_of(asset, are_rounded=False),
+        positive=result.get(POSITIVE),
+        classes=_classes_of(result),
         error=asset.reason if asset.state == State.FAILED else None,
         warnings=warnings,
         trained_on=overlap,

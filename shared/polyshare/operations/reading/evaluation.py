@@ -24,4 +24,9 @@ def evaluation(ports: Ports, caller: Caller, evaluation_id: str) -> Evaluation:
     if found[0].rounded or not found[0].scores:
         return found[0]
     data = read_file(ports, caller, found[0].id, FILE, limit=MAX_BYTES)
-    return replace(found[0], details=decoding.decode(data, Scoring))
+    details = decoding.decode(data, Scoring)
+    # A group of one class has no ROC AUC, and the client of 0.4 looks up each of these metrics in each group.
+    shared = {
+        name: score for name, score in details.scores.items() if all(name in one.scores for one in details.groups)
+    }
+    return replace(found[0], details=replace(details, scores=shared))

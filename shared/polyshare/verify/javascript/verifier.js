@@ -15,7 +15,7 @@ const KINDS = {
 }
 const JOB_CLAIMS = { model: 'training', translation: 'agreement', evaluation: 'scores' }
 const JOBS = Object.keys(JOB_CLAIMS)
-const METRICS = ['accuracy', 'balanced_accuracy', 'f1', 'r2', 'mae', 'rmse']
+const METRICS = ['accuracy', 'balanced_accuracy', 'f1', 'roc_auc', 'average_precision', 'recall', 'precision', 'r2', 'mae', 'rmse']
 const EMPTY_TRIE = keccak(Uint8Array.of(0x80))
 const [RESULT, REVOCATION, SUCCESSOR, ATTESTATIONS] = [0, 1, 2, 3] // storage slots
 const MOST_ANCESTORS = 1000

@@ -29,7 +29,7 @@ def headlines(names: Iterable[str]) -> list[str]:
         bare = name.removeprefix("validation_").removeprefix("test_")
         return name.startswith("train_"), _HEADLINES.index(bare) if bare in _HEADLINES else len(_HEADLINES), name
 
-    return sorted((name for name in names if not name.endswith(("_rows", "_baseline"))), key=rank)
+    return sorted((name for name in names if not name.endswith(("_rows", "_baseline", "_previous"))), key=rank)
 
 
 def reference(asset: Any) -> str:

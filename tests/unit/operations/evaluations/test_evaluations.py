@@ -12,7 +12,16 @@ from polyshare.operations.recovery.check import Checked, check
 from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.http_world import HttpWorld
 from tests.support.parcels import changed, text
-from tests.support.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate, translation
+from tests.support.scored_models import (
+    GOOD_ACCURACY,
+    ROWS,
+    add_bad_model,
+    add_model,
+    add_rows,
+    evaluate,
+    translation,
+    with_released_metrics,
+)
 from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
 
 
@@ -171,6 +180,40 @@ def test_models_that_leave_out_different_rows_are_not_ranked_together(world):
     assert found == [({"missing": "lost"}, 2), ({"missing": "gone"}, 1)]
 
 
+def test_a_leaderboard_ranks_by_the_new_metrics_and_by_those_of_a_class(world):
+    dataset = add_rows(world)
+    bad, good = (evaluate(world, model, dataset) for model in (add_bad_model(world), add_model(world)))
+    assert (good.positive, [one.name for one in good.classes]) == ("yes", ["no", "yes"])
+    assert good.score("recall:YES") == good.scores["recall"] != good.score("recall:no")
+    for metric in ("roc_auc", "average_precision", "precision", "recall:no"):
+        (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard?sort={metric}").rankings
+        assert ranking.metric == metric
+        assert [one.evaluation.scores[metric] for one in ranking.places] == [good.score(metric), bad.score(metric)]
+    with pytest.raises(Invalid, match="the classes with scores are 'no', 'yes'"):
+        world.get("evaluate", f"/{dataset.id}/leaderboard?sort=recall:perhaps")
+    with pytest.raises(Invalid, match="unknown metric"):
+        world.get("evaluate", f"/{dataset.id}/leaderboard?sort=f1:yes")
+
+
+def test_evaluations_with_fewer_metrics_share_a_ranking_that_released_clients_can_print(world):
+    dataset = add_rows(world)
+    new, old = evaluate(world, add_model(world), dataset), evaluate(world, add_bad_model(world), dataset)
+    with_released_metrics(world, old)
+    (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
+    assert [list(one.evaluation.scores) for one in ranking.places] == [["accuracy", "balanced_accuracy", "f1"]] * 2
+    assert ranking.places[0].scores == ranking.columns == new.scores
+    rankings = world.get("evaluate", f"/{dataset.id}/leaderboard?sort=roc_auc").rankings
+    assert [(one.metric, one.places[0].evaluation.id) for one in rankings] == [
+        ("roc_auc", new.id),
+        ("accuracy", old.id),
+    ]
+
+
+def test_details_list_only_the_metrics_that_every_group_has(world):
+    found = evaluate(world, add_model(world), add_rows(world), by="late")
+    assert ("roc_auc" in found.scores, list(found.details.scores)) == (True, ["accuracy", "balanced_accuracy", "f1"])
+
+
 def test_a_list_says_when_it_ranks_scores_from_different_rows(world):
     for accuracy in (0.8, 0.9):
         world.imported({"model.bin": b"%f" % accuracy}, metadata={"accuracy": accuracy, "layers": 2})
@@ -212,7 +255,11 @@ def test_pages_show_the_leaderboard_a_models_scores_and_the_details(tmp_path):
         return reply.body.decode()
 
     assert "acme/late@1</a>" in page(dataset, tab="leaderboard", sort="f1")
+    assert "sort=recall%3Ayes" in page(dataset, tab="leaderboard", sort="precision:no")
     assert "accuracy 0.92 <small>" in page(model, tab="scores")
     assert ("Confusion matrix" in page(found), "&lt;b&gt;Ashby" in page(found)) == (True, True)
+    marked = add_rows(http.world, rows=changed(ROWS, "late", "<i>lost", {1, 2}), name="marked")
+    shown = page(evaluate(http.world, model, marked)) + page(marked, tab="leaderboard", sort="recall:<i>lost")
+    assert ("By class" in shown, "&lt;i&gt;lost" in shown, "<i>" in shown) == (True, True, False)
     for tab in ("card", "files", "training", "lineage", "settings"):
         page(found, tab=tab)

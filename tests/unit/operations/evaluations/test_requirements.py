@@ -2,11 +2,20 @@
 
 import pytest
 
+from polyshare.api import Score
 from polyshare.client.profile import save_profile
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.parcels import HEADER, changed, text
-from tests.support.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate, translation
+from tests.support.scored_models import (
+    ROWS,
+    add_bad_model,
+    add_model,
+    add_rows,
+    evaluate,
+    translation,
+    with_released_metrics,
+)
 from tests.support.vouched_registry import vouched_registry
 from tests.support.world import ADMIN, ALICE, CAROL, World
 
@@ -73,6 +82,50 @@ def test_a_parameter_of_the_training_that_changes_no_label_does_not_matter(world
     model, dataset = add_model(world, files=translation(reading={"parameters": {"missing": "-200"}})), add_rows(world)
     require(world, dataset, where=["accuracy>0.5"])
     assert evaluate(world, model, dataset).inherited == {}
+    assert promote(world, model).moves[0].version == 1
+
+
+def test_a_bound_can_name_a_class_with_any_characters(world):
+    good, bad = add_model(world), add_bad_model(world)
+    dataset = add_rows(world, rows=changed(ROWS, "late", ">50K, net", {1, 2}))
+    for model in (good, bad):
+        evaluate(world, model, dataset)
+    (held,) = require(world, dataset, where=["recall:no>=0.8, precision:>50K, net >= 0"]).requirements
+    assert held.where == ["recall:no>=0.8", "precision:>50K, net>=0"]
+    with pytest.raises(Conflict, match=r"the recall:no of acme/late@2 \([.\d]+\) is not >= 0.8"):
+        promote(world, bad)
+    promote(world, good)
+    require(world, dataset, no_worse=["roc_auc", "precision:no"])
+    with pytest.raises(Conflict, match="is worse than the roc_auc of acme/late@1"):
+        promote(world, bad)
+    require(world, dataset, where=["recall>0.5"])
+    with pytest.raises(Conflict, match="don't have exactly two classes, so name one, as in recall:no"):
+        promote(world, good)
+
+
+def test_an_evaluation_that_is_older_than_a_metric_says_how_to_get_it(world):
+    model, dataset = add_model(world), add_rows(world)
+    with_released_metrics(world, evaluate(world, model, dataset))
+    require(world, dataset, where=["roc_auc>0.8"])
+    with pytest.raises(
+        Conflict, match=r"has no roc_auc: an older evaluation .* run: polyshare evaluate acme/late@1 --"
+    ):
+        promote(world, model)
+
+
+def test_a_partner_gets_no_class_in_its_scores_its_rankings_or_its_requirements(world):
+    model, dataset = add_model(world), add_rows(world, CAROL)
+    world.govern("share", dataset.id, {"organisation": "acme", "evaluate_only": {"evaluations": 5}}, CAROL)
+    found = evaluate(world, model, dataset)
+    assert list(found.scores) == ["accuracy", "balanced_accuracy", "f1", "roc_auc", "average_precision"]
+    assert all(score == Score(round(score.value, 2)) for score in found.scores.values())
+    assert (found.classes, found.positive, found.details) == ([], None, None)
+    for metric in ("recall", "recall:yes", "recall:perhaps"):
+        with pytest.raises(Invalid, match="only readers of the dataset get that metric"):
+            world.get("evaluate", f"/{dataset.id}/leaderboard?sort={metric}")
+        with pytest.raises(Invalid, match="you get only these metrics"):
+            require(world, dataset, where=[f"{metric}>0.5"])
+    require(world, dataset, where=["roc_auc>0.8"])
     assert promote(world, model).moves[0].version == 1
 
 

@@ -1,0 +1,24 @@
+"""The type of the options that name a metric."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from polyshare.domain.scores import METRICS, check_metric
+from polyshare.errors import Invalid
+
+
+class _Metric(click.Choice[str]):
+    """One of the choices, which a shell can complete, or a metric of a class, such as recall:fault."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        try:
+            check_metric(value)
+        except Invalid as error:
+            self.fail(error.message, param, ctx)
+        return str(value)
+
+
+METRIC = _Metric(METRICS)

@@ -1,0 +1,38 @@
+"""A model's answers beside the labels of one target."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Protocol
+
+import numpy as np
+
+from polyshare.data import scores
+from polyshare.data.scores import Answers, ClassScores
+from polyshare.inference.evaluation.output import Batch
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """Classes are positions in `answers`. `classes` has the model's names for them, and `labels` those of the data."""
+
+    answers: Answers
+    classes: list[str] = field(default_factory=list)
+    labels: dict[int, str] = field(default_factory=dict)  # of the classes that occur
+
+
+class Collector(Protocol):
+    """Receives a model's outputs in the order of the labels. Both methods raise Failure."""
+
+    def add(self, batch: Batch) -> None: ...
+
+    def compare(self) -> Comparison: ...
+
+
+def of_quantities(true: np.ndarray, predicted: np.ndarray) -> Answers:
+    return Answers(true, predicted, scores.baseline(true, len(true), classifies=False), classifies=False)
+
+
+def of_classes(true: np.ndarray, predicted: np.ndarray, ranked: ClassScores | None, positive: int | None) -> Answers:
+    trivial = scores.baseline(true, len(true), classifies=True)
+    return Answers(true, predicted, trivial, classifies=True, scores=ranked, positive=positive)

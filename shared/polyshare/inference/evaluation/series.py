@@ -1,0 +1,68 @@
+"""Orders the rows in time, so that the model can be compared with repeating the previous label."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from polyshare.data.options import Options
+from polyshare.data.previous import previous_rows
+from polyshare.data.report import Report, Unreadable
+from polyshare.data.table import Table
+from polyshare.data.training import keys
+from polyshare.inference.evaluation.request import Request
+
+
+@dataclass(frozen=True)
+class Series:
+    """The columns of the time and of the group, from the request or else from the training."""
+
+    time: str | None
+    group: str | None
+    order: str | None  # of day and month in the training data
+    stated: tuple[str, ...]  # the columns that the request names, and that the data must therefore have
+
+    @classmethod
+    def of(cls, request: Request) -> Series:
+        recorded = request.rules.get("series") or {}
+        time, group = request.parameters.get("time"), request.parameters.get("group")
+        stated = tuple(name for name in (time, group) if name)
+        return cls(time or recorded.get("time"), group or recorded.get("group"), recorded.get("order"), stated)
+
+    @property
+    def columns(self) -> list[str]:
+        return [name for name in (self.time, self.group) if name]
+
+    def previous_rows(
+        self, columns: Mapping[str, Sequence[Table]], is_scored: np.ndarray, options: Options, report: Report
+    ) -> np.ndarray | None:
+        """The scored row before each scored row. `columns` has the tables of each column that all files have.
+
+        None if the rows have no time. Raises Unreadable if the time that the request names can't be read.
+        """
+        if self.time is None:
+            if self.stated:
+                raise Unreadable(
+                    "the parameter group needs a time: add --param time=COLUMN. For scores by group, use --by"
+                )
+            return None
+        try:
+            times = self._times(columns, self.time, options)
+        except Unreadable as error:
+            if self.time in self.stated:
+                raise
+            report.notice(f"the model is not compared with the previous value: {error} (--param time=COLUMN)")
+            return None
+        groups, within = None, ""
+        if self.group is not None and self.group in columns:
+            groups = keys.groups_of(columns[self.group], self.group, options)[is_scored]
+            within = f", with the same {self.group!r}"
+        report.notice(f"the previous value is the label of the row before, by {self.time!r}{within}")
+        return previous_rows(times[is_scored], groups)
+
+    def _times(self, columns: Mapping[str, Sequence[Table]], name: str, options: Options) -> np.ndarray:
+        if name not in columns:
+            raise Unreadable(f"the data have no column {name!r}")
+        return keys.times_of(columns[name], name, options, self.order)
