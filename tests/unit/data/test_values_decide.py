@@ -198,3 +198,8 @@ def test_year_month_and_day_together_are_the_time_of_a_log(tmp_path):
     [fold] = trained(tmp_path, frame)[1].folds(frame.y.to_numpy(), cross_validate=True)
     assert fold.held_out.tolist() == list(range(480, 600))
     assert trained(tmp_path, frame.sample(frac=1, random_state=0))[1].time is None
+
+
+def test_index_without_a_name_can_stand_anywhere(tmp_path):
+    found, _ = read(tmp_path, csv(notes().assign(**{"": range(200)})[["note", "", "urgent"]]))
+    assert (columns_of(found.rules["encoding"]), found.rules["target"]) == (["note"], "urgent")

@@ -30,6 +30,7 @@ _MIN_DATA_CELLS = 3  # a row without names is data if it fills this many cells, 
 _TITLE_CELLS = 2  # a title can be a label and its value, such as "Date, 2024-01-31",
 _TITLE_COLUMNS = 3  # which lie within this many columns
 _MIN_BARE_HEADER = 4  # the columns 0, 1, 2, … that are a header although none is expected
+_MAX_INDEX_GAPS = 0.05  # a column with a larger share of empty cells has measurements, and is no index
 _EMAIL_OR_ID = re.compile(r"\w@\w+\.|\d-\d+-\d")  # such a cell is data, and never a name
 _ADVICE = "--param header=true or false; skip=N skips the first lines"
 
@@ -302,11 +303,14 @@ class _Sample:
         return False
 
     def _is_above_saved_index(self, row: list[str]) -> bool:
-        """Whether a row has names for all columns but the first ones, which have no other gap. pandas saves that."""
-        index = list(itertools.takewhile(lambda column: not row[column], range(self.width)))
-        if not index or any(_kind(cell) != "text" for cell in row[len(index) :]):
+        """Whether a row has names for all columns but the typed ones, which are an index as pandas saves it."""
+        named = [column for column in self.examined if column not in self.typed]
+        if not named or any(_kind(row[column]) != "text" for column in named):
             return False
-        return all(other[column] for other in self.full if other != row for column in index)
+        if any(row[column] for column in self.typed):
+            return False
+        gaps = sum(not other[column] for other in self.full if other != row for column in self.typed)
+        return gaps <= _MAX_INDEX_GAPS * len(self.full)
 
     def _numbers_are_names(self, at: int) -> bool:
         row = self.rows[at]
