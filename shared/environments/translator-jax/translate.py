@@ -7,6 +7,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
+import exact_scales
 import harness
 import jax
 import jax2onnx
@@ -47,6 +48,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     )
     del made.graph.value_info[:]  # jax2onnx leaves wrong shapes after a BatchNorm
     _narrow_biases(made)
+    exact_scales.protect(made)
     signature = {
         "translator": "jax",
         "framework": "JAX",

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+import exact_scales
 import numpy as np
 import onnx
 from categories import Categories
@@ -83,6 +84,14 @@ class Builder:
     def shaped(self, name: str, *shape: int) -> str:
         return self.node("Reshape", name, self.constant(np.array(shape, dtype=np.int64)))
 
+    def affine(self, rows: str, weights: Any, bias: Any) -> str:
+        """rows × weights + bias"""
+        return self.node("Add", self.node("MatMul", rows, self.number(weights)), self.number(bias))
+
+    def row_sums(self, rows: str) -> str:
+        """The sum of each row [rows, 1]."""
+        return self.node("ReduceSum", rows, self.constant(np.array([1])), keepdims=1)
+
     def embed(self, model: onnx.ModelProto, **feed: str) -> list[str]:
         """Add the graph of another converter with these values as its inputs; returns its outputs.
 
@@ -138,4 +147,6 @@ class Builder:
     def model(self, inputs: list[onnx.ValueInfoProto], outputs: list[onnx.ValueInfoProto]) -> onnx.ModelProto:
         graph = helper.make_graph(self.nodes, "model", inputs, outputs, self.constants)
         opsets = [helper.make_opsetid(domain, version) for domain, version in self.domains.items()]
-        return helper.make_model(graph, opset_imports=opsets, ir_version=8)
+        model = helper.make_model(graph, opset_imports=opsets, ir_version=8)
+        exact_scales.protect(model)
+        return model

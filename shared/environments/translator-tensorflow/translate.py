@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import converter_fixes
+import exact_scales
 import graph
 import harness
 import loading
@@ -23,6 +24,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     dtype = graph.float_type(loaded.inputs, options["dtype"])
     converted, limits = loaded.convert(opset)
     converter_fixes.gelu(converted)
+    exact_scales.protect(converted)
     graph.check_operators(converted, "tf2onnx")
     signature = {
         "translator": "tensorflow",

@@ -9,9 +9,22 @@ import onnx
 import torch
 from onnx import ModelProto, helper, numpy_helper
 from onnx_graph import graphs
+from onnxscript.rewriter.pattern import Constant
+from onnxscript.rewriter.rules.common import _no_op
 from torch.nn.utils.rnn import PackedSequence
 
 _ATTENTION = "scaled_dot_product_attention"
+
+
+def small_constants() -> None:
+    """Make the exporter's optimiser remove only an addition of exactly 0, and a multiplication by exactly 1.
+
+    It takes any number below 1e-8 for 0, such as the mean of a target in nanometres.
+    """
+    nodes = [node for rule in _no_op.rules for node in rule._target_pattern]
+    for operand in (one for node in nodes for one in node.inputs):
+        if isinstance(operand, Constant):
+            operand._rel_tol = operand._abs_tol = 0.0
 
 
 def packed_sequences(module: torch.nn.Module) -> None:

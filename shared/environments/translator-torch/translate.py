@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import converter_fixes
+import exact_scales
 import graph
 import harness
 import loading
@@ -31,6 +32,7 @@ _PYTORCH = str(Path(torch.__file__).parent)
 
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
     logging.disable(logging.WARNING)
+    converter_fixes.small_constants()
     opset = options["opset"]
     converted, signature = (_of_folder if (folder / file).is_dir() else _of_file)(folder, file, options)
     if [one.version for one in converted.opset_import if one.domain == ""] != [opset]:
@@ -56,6 +58,7 @@ def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.Mod
     converted, way = _converted(loaded, options["opset"], options["out"])
     converter_fixes.rounding(converted)
     converter_fixes.masked_attention(converted)
+    exact_scales.protect(converted)
     signature = {
         "framework": "pytorch",
         "framework_version": torch.__version__,
