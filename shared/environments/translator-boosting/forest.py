@@ -12,29 +12,17 @@ from typing import Any
 
 import numpy as np
 import onnx
+import tree_nodes
 from builder import Builder
 from harness import Unsupported
-from onnx import TensorProto, helper, numpy_helper
+from onnx import TensorProto, helper
+from tree_nodes import Ensemble, Tree, Weights
 
 CONVERTER = ("polyshare", "1")  # the name and version of this converter, for certificates
 ZERO = float(np.float32(1e-35))  # LightGBM treats smaller numbers as zero
 
 
 Columns = dict[str, list[Any]]  # the fields of Tree except the last, while it is built
-
-
-@dataclass
-class Tree:
-    """Nodes by index, starting with the root. A node with a feature compares it with `value` and continues at `true` or
-    `false`. A node with feature −1 is a leaf with the answer `value`."""
-
-    feature: np.ndarray
-    equal: np.ndarray  # compares by ==, not by the forest's `order`
-    value: np.ndarray
-    true: np.ndarray
-    false: np.ndarray
-    missing: np.ndarray  # missing values continue at `true`
-    target: int = 0
 
 
 @dataclass
@@ -163,68 +151,34 @@ def _graph(forest: Forest, dtype: str, opset: int) -> onnx.ModelProto:
         )
     build = Builder(dtype, opset)
     kind = TensorProto.DOUBLE if dtype == "float64" else TensorProto.FLOAT
-    source = _columns(build, forest, dtype)
-    sums = build.node("TreeEnsembleRegressor", source, domain="ai.onnx.ml", **_attributes(forest, dtype))
-    if forest.factor != 1.0:
-        sums = build.node("Mul", sums, build.constant(np.float32(forest.factor)))
-    LINKS[forest.link](build, sums, forest.classes)
+    LINKS[forest.link](build, _sums(build, forest), forest.classes)
     value = helper.make_tensor_value_info
     if forest.link in CLASSES:
         label = TensorProto.STRING if isinstance(forest.classes[0], str) else TensorProto.INT64
         results = [value("label", label, [None])]
-        results.append(value("probabilities", TensorProto.FLOAT, [None, len(forest.classes)]))
+        results.append(value("probabilities", kind, [None, len(forest.classes)]))
     else:
         results = [value("prediction", TensorProto.FLOAT, [None, len(forest.base)])]
     inputs = [value("features", kind, [None, forest.width])]
     return build.model(inputs, results)
 
 
-def _attributes(forest: Forest, dtype: str) -> dict[str, Any]:
-    """The attributes of TreeEnsembleRegressor. In float32, float64 thresholds move to the neighbour that gives the same
-    result for every float32 value."""
-    columns: dict[str, Any] = {
-        name: []
-        for name in (
-            "nodes_treeids", "nodes_nodeids", "nodes_featureids", "nodes_modes", "nodes_truenodeids",
-            "nodes_falsenodeids", "nodes_missing_value_tracks_true", "target_treeids", "target_nodeids", "target_ids",
-        )
-    }  # fmt: skip
-    values, weights = [], []
-    for number, tree in enumerate(forest.trees):
-        inner = tree.feature >= 0
-        leaves = np.flatnonzero(~inner)
-        columns["nodes_treeids"] += [number] * len(inner)
-        columns["nodes_nodeids"] += range(len(inner))
-        columns["nodes_featureids"] += np.where(inner, tree.feature, 0).tolist()
-        modes = np.where(inner, np.where(tree.equal, "BRANCH_EQ", forest.order), "LEAF")
-        columns["nodes_modes"] += modes.tolist()
-        columns["nodes_truenodeids"] += np.where(inner, tree.true, 0).tolist()
-        columns["nodes_falsenodeids"] += np.where(inner, tree.false, 0).tolist()
-        columns["nodes_missing_value_tracks_true"] += (tree.missing & inner).astype(int).tolist()
-        columns["target_treeids"] += [number] * len(leaves)
-        columns["target_nodeids"] += leaves.tolist()
-        columns["target_ids"] += [tree.target] * len(leaves)
-        values.append(np.where(inner, tree.value, 0.0))
-        weights.append(tree.value[leaves])
-    thresholds = np.concatenate(values)
-    numbers = {
-        "nodes_values": thresholds if dtype == "float64" else _rounded(thresholds, forest.order),
-        "target_weights": np.concatenate(weights), "base_values": forest.base,
-    }  # fmt: skip
-    for name, array in numbers.items():
-        if dtype == "float64":
-            columns[f"{name}_as_tensor"] = numpy_helper.from_array(array.astype(np.float64))
-        else:
-            columns[name] = array.astype(np.float32).tolist()
-    return {**columns, "n_targets": len(forest.base), "aggregate_function": "SUM", "post_transform": "NONE"}
+def _sums(build: Builder, forest: Forest) -> str:
+    """The sums of the leaves times the forest's factor: in the graph's type for classes, and otherwise in float32."""
+    ensemble = Ensemble(forest.trees, _columns(build, forest, build.dtype), build.dtype, forest.order)
+    dtype = build.dtype if forest.link in CLASSES else "float32"
+    if dtype == "float64" and tree_nodes.needs_exact_sums(forest.trees):
+        sums = tree_nodes.exact_boosted_sums(build, ensemble, forest.base)
+    else:
+        sums = build.cast(tree_nodes.sums(build, ensemble, list(map(_weights, forest.trees)), forest.base), dtype)
+    if forest.factor == 1.0:
+        return sums
+    return build.node("Mul", sums, build.constant(np.array(forest.factor, dtype)))
 
 
-def _rounded(thresholds: np.ndarray, order: str) -> np.ndarray:
-    """x ≤ t holds for the same float32 x with t rounded down, x < t with t rounded up."""
-    near = thresholds.astype(np.float32)
-    if order == "BRANCH_LEQ":
-        return np.where(near > thresholds, np.nextafter(near, np.float32(-np.inf)), near)
-    return np.where(near < thresholds, np.nextafter(near, np.float32(np.inf)), near)
+def _weights(tree: Tree) -> Weights:
+    leaves = tree.leaves
+    return Weights(leaves, np.full(len(leaves), tree.target), tree.value[leaves])
 
 
 def _columns(build: Builder, forest: Forest, dtype: str) -> str:
@@ -253,7 +207,7 @@ def _labelled(build: Builder, probabilities: str, classes: list[Any]) -> None:
 
 def _binary(build: Builder, sums: str, classes: list[Any]) -> None:
     second = build.node("Sigmoid", sums)
-    first = build.node("Sub", build.constant(np.float32(1)), second)
+    first = build.node("Sub", build.number(1), second)
     _labelled(build, build.node("Concat", first, second, called="probabilities", axis=1), classes)
 
 

@@ -88,6 +88,8 @@ def _of_step(step: Any, width: int) -> list[Facts]:
         return [{"used": True, "text": some(sorted(getattr(step, "vocabulary_", {})))}] * width
     if hasattr(step, "categories_"):
         return [{"used": True, "values": Categories(seen=list(one))} for one in step.categories_]
+    if type(step).__name__ == "CategoricalNB":
+        return [{"used": True, "values": Categories(seen=range(count))} for count in step.n_categories_]
     if type(step).__name__ == "SimpleImputer":
         return [{"used": True, "values": _of_imputer(step.missing_values, one)} for one in step.statistics_]
     if _needs_positive_numbers(step):

@@ -7,20 +7,25 @@ replaces the interpolation of isotonic calibration by the nearest value. It conv
 from __future__ import annotations
 
 import copy
+import itertools
 from collections.abc import Callable, Sequence
 from typing import Any
 
+import baselines
+import duels
 import estimator_outputs
 import estimator_parts
+import kernels
 import leaves
+import linear
 import multi_output
 import neighbours
 import numpy as np
+import tree_classifiers
 from builder import Block, Builder, Table
+from class_labels import OUTLIER_AND_INLIER, Answers, classified, decided, label, largest, second_if
 from harness import Unsupported
 from tables import function, naming, transform
-
-Answers = dict[str, str]  # native method → its answer in the graph
 
 
 def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> Answers:
@@ -52,8 +57,8 @@ def _of_last_step(build: Builder, last: Any, table: Table, *, raw: bool) -> Answ
     if estimator_outputs.targets(last):
         return multi_output.answers(build, last, table, answers)
     converter = _CONVERTERS.get(type(last).__name__)
-    if converter is not None:
-        return converter(build, last, table)
+    if converter is not None and (own := converter(build, last, table)):
+        return own
     if not hasattr(last, "predict"):
         return {"transform": build.joined(transform(build, last, table)).name}
     found = leaves.answers(build, last, build.joined(table), raw=raw)
@@ -73,17 +78,6 @@ def _scores(build: Builder, model: Any, table: Table, methods: Sequence[str]) ->
     return build.node("Gather", found[method], build.constant(np.array([-1])), axis=1)
 
 
-def _label(build: Builder, index: str, classes: Any) -> str:
-    known = np.asarray(classes)
-    dtype = str if known.dtype.kind in "OUST" else np.int64
-    return build.node("Gather", build.constant(known.astype(dtype)), index)
-
-
-def _classified(build: Builder, probabilities: str, classes: Any) -> Answers:
-    index = build.node("ArgMax", probabilities, axis=1, keepdims=0)
-    return {"predict": _label(build, index, classes), "predict_proba": probabilities}
-
-
 def _mean(build: Builder, parts: list[str], weights: Sequence[float] | None = None) -> str:
     shares = np.ones(len(parts)) if weights is None else np.asarray(weights, dtype=float)
     if weights is not None:
@@ -97,9 +91,9 @@ def _vote(build: Builder, model: Any, table: Table) -> Answers:
     if not hasattr(model, "classes_"):
         return {"predict": _mean(build, [build.shaped(one["predict"], -1, 1) for one in found], weights)}
     if model.voting == "soft":
-        return _classified(build, _mean(build, [one["predict_proba"] for one in found], weights), model.classes_)
+        return classified(build, _mean(build, [one["predict_proba"] for one in found], weights), model.classes_)
     return {
-        "predict": _classified(build, _shares(build, found, len(model.classes_), weights), model.classes_)["predict"]
+        "predict": classified(build, _shares(build, found, len(model.classes_), weights), model.classes_)["predict"]
     }
 
 
@@ -113,8 +107,8 @@ def _bagged(build: Builder, model: Any, table: Table) -> Answers:
     if not hasattr(model, "classes_"):
         return {"predict": _mean(build, [build.shaped(one["predict"], -1, 1) for one in found])}
     if "predict_proba" in found[0]:
-        return _classified(build, _mean(build, [one["predict_proba"] for one in found]), model.classes_)
-    return _classified(build, _shares(build, found, len(model.classes_)), model.classes_)
+        return classified(build, _mean(build, [one["predict_proba"] for one in found]), model.classes_)
+    return classified(build, _shares(build, found, len(model.classes_)), model.classes_)
 
 
 def _shares(build: Builder, found: list[Answers], classes: int, weights: Sequence[float] | None = None) -> str:
@@ -135,7 +129,7 @@ def _bernoulli(build: Builder, model: Any, table: Table) -> Answers:
         name = build.cast(build.node("Greater", name, build.number(model.binarize)), build.dtype)
     products = build.node("MatMul", name, build.number((model.feature_log_prob_ - absent).T))
     likelihoods = build.node("Add", products, build.number(model.class_log_prior_ + absent.sum(axis=1)))
-    return _classified(build, build.node("Softmax", likelihoods, axis=1), model.classes_)
+    return classified(build, build.node("Softmax", likelihoods, axis=1), model.classes_)
 
 
 def _stack(build: Builder, model: Any, table: Table) -> Answers:
@@ -150,7 +144,7 @@ def _stack(build: Builder, model: Any, table: Table) -> Answers:
         blocks.append(build.joined(table))
     found = answers(build, model.final_estimator_, [build.joined(blocks)])
     if hasattr(model, "classes_"):
-        found["predict"] = _label(build, found["predict"], model.classes_)
+        found["predict"] = label(build, found["predict"], model.classes_)
     return found
 
 
@@ -176,16 +170,23 @@ def _calibrated(build: Builder, model: Any, table: Table) -> Answers:
         none = build.node("Equal", total, build.number(0))
         shares = build.node("Div", joined, build.node("Where", none, build.number(1), total))
         parts.append(build.node("Where", none, build.number(1 / len(columns)), shares))
-    return _classified(build, _mean(build, parts), model.classes_)
+    return classified(build, _mean(build, parts), model.classes_)
 
 
 def _sigmoid(build: Builder, calibrator: Any, score: str) -> str:
-    line = build.node("Add", build.node("Mul", score, build.number(-calibrator.a_)), build.number(-calibrator.b_))
-    return build.node("Sigmoid", line)
+    """ONNX Runtime's own Sigmoid rounds tiny probabilities to zero, but their ratios count if all are tiny."""
+    line = build.node("Add", build.node("Mul", score, build.number(calibrator.a_)), build.number(calibrator.b_))
+    return build.node("Div", build.number(1), build.node("Add", build.node("Exp", line), build.number(1)))
 
 
 def _isotonic(build: Builder, model: Any, table: Table) -> Answers:
-    return {"predict": _interpolated(build, model, build.joined(table).name)}
+    x = build.joined(table).name
+    found = _interpolated(build, model, x)
+    if model.out_of_bounds != "nan" or len(model.X_thresholds_) == 1:
+        return {"predict": found}
+    is_below = build.node("Less", x, build.number(model.X_min_))
+    is_above = build.node("Greater", x, build.number(model.X_max_))
+    return {"predict": build.node("Where", build.node("Or", is_below, is_above), build.number(np.nan), found)}
 
 
 def _interpolated(build: Builder, calibrator: Any, score: str) -> str:
@@ -217,6 +218,48 @@ def _mixture(build: Builder, model: Any, table: Table) -> Answers:
     return {"predict": build.node("ArgMax", shares, axis=1, keepdims=0), "predict_proba": shares}
 
 
+def _envelope(build: Builder, model: Any, table: Table) -> Answers:
+    """Rows within a Mahalanobis distance of the centre are inliers."""
+    centred = build.node("Sub", build.joined(table).name, build.number(model.location_))
+    weighted = build.node("MatMul", centred, build.number(model.get_precision()))
+    scores = build.node("Sub", build.number(-model.offset_), build.row_sums(build.node("Mul", weighted, centred)))
+    is_inlier = build.node("GreaterOrEqual", scores, build.number(0))
+    return {"predict": second_if(build, is_inlier, OUTLIER_AND_INLIER), "decision_function": scores}
+
+
+def _binary_scores(build: Builder, classifiers: Sequence[Any], table: Table) -> str:
+    """The scores of classifiers of two classes [rows, classifiers]."""
+    scores = [_scores(build, one, table, ["decision_function", "predict_proba"]) for one in classifiers]
+    return build.node("Concat", *scores, axis=1)
+
+
+def _one_against_one(build: Builder, model: Any, table: Table) -> Answers:
+    count = len(model.classes_)
+    winners = [build.shaped(answers(build, one, table)["predict"], -1, 1) for one in model.estimators_]
+    first_wins = build.node("Not", build.cast(build.node("Concat", *winners, axis=1), "bool"))
+    leads = build.node("Neg", _binary_scores(build, model.estimators_, table))
+    scores = duels.ranked_votes(build, first_wins, leads, count)
+    if count > 2:
+        return decided(build, scores, model.classes_)
+    second = build.node("Gather", scores, build.constant(np.array([1])), axis=1)
+    threshold = 0.0 if hasattr(model.estimators_[0], "decision_function") else 0.5
+    is_second = build.node("Greater", second, build.number(threshold))
+    return {"predict": second_if(build, is_second, model.classes_), "decision_function": second}
+
+
+def _coded(build: Builder, model: Any, table: Table) -> Answers:
+    """The class whose code is nearest to the scores. Positions where all codes are the same make no difference."""
+    varies = np.ptp(model.code_book_, axis=0) > 0
+    codes = model.code_book_[:, varies]
+    scores = _binary_scores(build, list(itertools.compress(model.estimators_, varies)), table)
+    nearness = build.affine(scores, 2 * codes.T, -(codes**2).sum(axis=1))
+    return {"predict": largest(build, nearness, model.classes_)}
+
+
+def _self_trained(build: Builder, model: Any, table: Table) -> Answers:
+    return answers(build, model.estimator_, table)
+
+
 def _thresholded(build: Builder, model: Any, table: Table) -> Answers:
     inner = getattr(model, "estimator_", model.estimator)
     methods = ("predict_proba", "decision_function") if model.response_method == "auto" else (model.response_method,)
@@ -229,8 +272,7 @@ def _thresholded(build: Builder, model: Any, table: Table) -> Answers:
     if positive is not None and positive != model.classes_[1]:
         raise Unsupported(f"the threshold is for the class {positive!r}: use pos_label={model.classes_[1]!r}")
     above = build.node("GreaterOrEqual", _scores(build, inner, table, [method]), build.number(limit))
-    label = _label(build, build.shaped(build.cast(above, "int64"), -1), model.classes_)
-    return {**answers(build, inner, table), "predict": label}
+    return {**answers(build, inner, table), "predict": second_if(build, above, model.classes_)}
 
 
 def _inverse(build: Builder, model: Any, table: Table) -> Answers:
@@ -248,7 +290,8 @@ def _inverse(build: Builder, model: Any, table: Table) -> Answers:
     return {"predict": build.node("Add", scaled, build.number(mean))}
 
 
-_CONVERTERS: dict[str, Callable[[Builder, Any, Table], Answers]] = {
+# A converter that returns None leaves the model to skl2onnx.
+_CONVERTERS: dict[str, Callable[[Builder, Any, Table], Answers | None]] = {
     "VotingClassifier": _vote,
     "VotingRegressor": _vote,
     "BaggingClassifier": _bagged,
@@ -266,4 +309,24 @@ _CONVERTERS: dict[str, Callable[[Builder, Any, Table], Answers]] = {
     "BayesianGaussianMixture": _mixture,
     "KNeighborsClassifier": neighbours.classified,
     "KNeighborsRegressor": neighbours.estimated,
+    "DecisionTreeClassifier": tree_classifiers.forest,
+    "ExtraTreeClassifier": tree_classifiers.forest,
+    "RandomForestClassifier": tree_classifiers.forest,
+    "ExtraTreesClassifier": tree_classifiers.forest,
+    "GradientBoostingClassifier": tree_classifiers.gradient_boosting,
+    "HistGradientBoostingClassifier": tree_classifiers.hist_gradient_boosting,
+    "SVC": kernels.classified,
+    "NuSVC": kernels.classified,
+    "SVR": kernels.estimated,
+    "NuSVR": kernels.estimated,
+    "KernelRidge": kernels.ridge,
+    "OneClassSVM": kernels.one_class,
+    "EllipticEnvelope": _envelope,
+    "OneVsOneClassifier": _one_against_one,
+    "OutputCodeClassifier": _coded,
+    "SelfTrainingClassifier": _self_trained,
+    "DummyClassifier": baselines.classified,
+    "DummyRegressor": baselines.estimated,
+    "LinearDiscriminantAnalysis": linear.discriminant,
+    **dict.fromkeys(linear.WITHOUT_PROBABILITIES, linear.decided),
 }

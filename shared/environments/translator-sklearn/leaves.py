@@ -19,6 +19,7 @@ from skl2onnx.common.data_types import DoubleTensorType, FloatTensorType
 from skl2onnx.common.exceptions import MissingConverter, MissingShapeCalculator
 
 _WRONG = {
+    "GaussianProcessClassifier": "SVC",
     "KNNImputer": "SimpleImputer",
     "RadiusNeighborsClassifier": "KNeighborsClassifier",
     "RadiusNeighborsRegressor": "KNeighborsRegressor",

@@ -6,13 +6,14 @@ import copy
 from collections.abc import Callable
 from typing import Any
 
-import converter_fixes
 import estimator_outputs
 import numpy as np
+import tree_classifiers
+import tree_nodes
 from builder import Block, Builder, Table
+from class_labels import Answers, classified
 from harness import Unsupported
 
-Answers = dict[str, str]
 Convert = Callable[..., Answers]  # estimators.answers
 _ACTIVATIONS = {"identity": "Identity", "logistic": "Sigmoid", "tanh": "Tanh", "relu": "Relu"}
 
@@ -23,7 +24,7 @@ def answers(build: Builder, model: Any, table: Table, convert: Convert) -> Answe
     if kind == "MLPClassifier":
         return above(build, _network(build, model, table), 0.5)
     if kind.startswith("RidgeClassifier"):
-        return above(build, _linear(build, build.joined(table).name, model.coef_.T, model.intercept_), 0.0)
+        return above(build, build.affine(build.joined(table).name, model.coef_.T, model.intercept_), 0.0)
     parts = _by_target(build, model, table, convert)
     found = {"predict": build.node("Concat", *(build.shaped(one["predict"], -1, 1) for one in parts), axis=1)}
     if hasattr(model, "predict_proba"):
@@ -42,7 +43,7 @@ def _network(build: Builder, model: Any, table: Table) -> str:
     values = build.joined(table).name
     functions = [model.activation] * (len(model.coefs_) - 1) + ["logistic"]
     for weights, bias, function in zip(model.coefs_, model.intercepts_, functions, strict=True):
-        values = build.node(_ACTIVATIONS[function], _linear(build, values, weights, bias))
+        values = build.node(_ACTIVATIONS[function], build.affine(values, weights, bias))
     return values
 
 
@@ -74,10 +75,6 @@ def _chain(build: Builder, model: Any, table: Table, convert: Convert) -> list[A
     return [parts[at] for at in np.argsort(model.order_)]
 
 
-def _linear(build: Builder, values: str, weights: np.ndarray, bias: np.ndarray) -> str:
-    return build.node("Add", build.node("MatMul", values, build.number(weights)), build.number(bias))
-
-
 def _part(build: Builder, model: Any, table: Table, convert: Convert) -> Answers:
     if type(model).__name__ != "_ConstantPredictor":  # for a label that all training rows have, or none
         return convert(build, model, table)
@@ -91,27 +88,13 @@ def _trees(build: Builder, trees: list[Any], classes: list[np.ndarray], table: T
     """The trees find the leaves. Their probabilities are added in scikit-learn's type and order, which decides ties."""
     rows, total = build.cast(build.joined(table).name, "float32"), build.number(0)
     for tree in trees:
-        inner, count = tree.children_left >= 0, tree.node_count
-        values = tree.value[~inner] / np.maximum(tree.value[~inner].sum(axis=2, keepdims=True), 1e-300)
-        distinct, numbers = np.unique(values, axis=0, return_inverse=True)
-        leaf = build.node(
-            "TreeEnsembleRegressor", rows, domain="ai.onnx.ml", n_targets=1,
-            nodes_treeids=[0] * count, nodes_nodeids=range(count),
-            nodes_modes=np.where(inner, "BRANCH_LEQ", "LEAF").tolist(),
-            nodes_featureids=(tree.feature * inner).tolist(), nodes_values=converter_fixes.rounded_down(tree.threshold),
-            nodes_truenodeids=(tree.children_left * inner).tolist(),
-            nodes_falsenodeids=(tree.children_right * inner).tolist(),
-            nodes_missing_value_tracks_true=np.where(inner, getattr(tree, "missing_go_to_left", 0), 0).tolist(),
-            target_treeids=[0] * len(values), target_ids=[0] * len(values),
-            target_nodeids=np.flatnonzero(~inner).tolist(), target_weights=numbers.ravel().astype(float).tolist(),
-        )  # fmt: skip
-        index = build.shaped(build.cast(leaf, "int64"), -1)
-        total = build.node("Add", total, build.node("Gather", build.number(distinct), index))
+        values = tree_classifiers.leaf_shares(tree)
+        ensemble = tree_nodes.Ensemble([tree_nodes.of_sklearn(tree)], rows, "float32")
+        reached = tree_nodes.exact_sums(build, ensemble, [values], values[0].size)
+        total = build.node("Add", total, build.shaped(reached, -1, *values.shape[1:]))
     mean, parts = build.node("Div", total, build.number(len(trees))), []
     for target, known in enumerate(classes):
         padded = build.node("Gather", mean, build.constant(target), axis=1)
         shares = build.node("Gather", padded, build.constant(np.arange(len(known))), axis=1)
-        names = build.constant(known.astype(str if isinstance(known[0], str) else np.int64))
-        label = build.node("Gather", names, build.node("ArgMax", shares, axis=1, keepdims=0))
-        parts.append({"predict": label, "predict_proba": shares})
+        parts.append(classified(build, shares, known))
     return parts

@@ -4,22 +4,23 @@ from __future__ import annotations
 
 from typing import Any
 
+import class_labels
 import numpy as np
 from builder import Builder, Table
 from harness import Unsupported
 from onnx import helper
 from scipy.sparse import issparse
+from scipy.spatial.distance import cdist
 
 MOST_TIES = 0.02  # share of the training rows
 _SAMPLE = 500  # training rows in which ties are counted
+_ROUNDING = 1e-13  # relative difference of distances that count as equal
+_METRICS = {"manhattan": 1, "euclidean": 2}  # with their powers
 
 
 def classified(build: Builder, model: Any, table: Table) -> dict[str, str]:
-    classes = np.asarray(model.classes_)
-    shares = _mean(build, model, table, np.eye(len(classes))[np.ravel(model._y)])
-    index = build.node("ArgMax", shares, axis=1, keepdims=0)
-    labels = build.constant(classes.astype(str if classes.dtype.kind in "OUST" else np.int64))
-    return {"predict": build.node("Gather", labels, index), "predict_proba": shares}
+    shares = _mean(build, model, table, np.eye(len(model.classes_))[np.ravel(model._y)])
+    return class_labels.classified(build, shares, model.classes_)
 
 
 def estimated(build: Builder, model: Any, table: Table) -> dict[str, str]:
@@ -30,6 +31,8 @@ def _mean(build: Builder, model: Any, table: Table, targets: np.ndarray) -> str:
     """The weighted mean of the neighbours' targets [rows, targets]."""
     if model.weights not in ("uniform", "distance") or getattr(model, "outputs_2d_", False):
         raise Unsupported("nearest neighbours need weights='uniform' or 'distance', and a single target")
+    if model.effective_metric_ not in _METRICS:
+        raise Unsupported(f"unsupported metric {model.effective_metric_!r}: use 'euclidean' or 'manhattan'")
     _check_ties(build, model, targets)
     distances, index = _nearest(build, _distances(build, model, build.joined(table).name), model.n_neighbors)
     second = build.constant(np.array([1]))
@@ -40,10 +43,10 @@ def _mean(build: Builder, model: Any, table: Table, targets: np.ndarray) -> str:
         alone = build.cast(same, build.dtype)
         any_alone = build.node("Greater", build.node("ReduceSum", alone, second, keepdims=1), build.number(0))
         weights = build.node("Where", any_alone, alone, build.node("Reciprocal", distances))
-    shares = build.node("Div", weights, build.node("ReduceSum", weights, second, keepdims=1))
     chosen = build.node("Gather", build.number(targets), index)  # [rows, neighbours, targets]
-    mean = build.node("MatMul", build.node("Unsqueeze", shares, second), chosen)
-    return build.node("Squeeze", mean, second)
+    total = build.node("MatMul", build.node("Unsqueeze", weights, second), chosen)
+    # Dividing last keeps equal numbers of votes equal.
+    return build.node("Div", build.node("Squeeze", total, second), build.row_sums(weights))
 
 
 def _nearest(build: Builder, distances: str, count: int) -> tuple[str, str]:
@@ -57,9 +60,7 @@ def _nearest(build: Builder, distances: str, count: int) -> tuple[str, str]:
 def _distances(build: Builder, model: Any, rows: str) -> str:
     """The distances to all training rows [rows, training rows], in scikit-learn's order of computation."""
     known = _known(model)
-    power = {"manhattan": 1, "euclidean": 2}.get(model.effective_metric_)
-    if power is None:
-        raise Unsupported(f"unsupported metric {model.effective_metric_!r}: use 'euclidean' or 'manhattan'")
+    power = _METRICS[model.effective_metric_]
     if model._fit_method == "brute" and power == 2:
         squares = build.node("ReduceSum", build.node("Mul", rows, rows), build.constant(np.array([1])), keepdims=1)
         products = build.node("MatMul", rows, build.number(-2 * known.T))
@@ -84,14 +85,12 @@ def _check_ties(build: Builder, model: Any, targets: np.ndarray) -> None:
 
     Raises Unsupported if that often matters for the training rows.
     """
-    from sklearn.metrics import pairwise_distances
-
     known = _known(model)
     sample = np.linspace(0, len(known) - 1, min(_SAMPLE, len(known))).astype(int)
     ties = 0
-    for distances in pairwise_distances(known[sample], known, metric=model.effective_metric_):
+    for distances in cdist(known[sample], known, "minkowski", p=_METRICS[model.effective_metric_]):
         limit = np.partition(distances, model.n_neighbors - 1)[model.n_neighbors - 1]
-        tied = np.isclose(distances, limit, rtol=1e-9, atol=1e-9)
+        tied = np.isclose(distances, limit, rtol=_ROUNDING, atol=0)
         free = model.n_neighbors - int((distances[~tied] < limit).sum())
         ties += tied.sum() > free and len(np.unique(targets[tied], axis=0)) > 1
     share = ties / len(sample)
