@@ -84,7 +84,8 @@ class Plan:
             model.fit(trained.x, labels(trained.y), sample_weight=weights, **more)
         except (ValueError, TypeError, _error(package)) as error:
             raise Refused(f"{self.name} can't be trained on these data with these parameters: {error}") from error
-        return validation.Fitted(model, predict, _best_rounds(model, package) if held_out else 0)
+        rounds = _best_rounds(model, package) if held_out else 0
+        return validation.Fitted(model, predict, rounds, getattr(model, "predict_proba", None))
 
     def _parameters(self, rounds: int | None, *, stops_early: bool) -> dict[str, Any]:
         """The user's parameters, with the number of rounds for this attempt."""
@@ -113,6 +114,8 @@ def train() -> None:
         name = name.removesuffix("_regressor") + "_regressor"
     package = make_model(name, dict(parameters))[1]
     rows = data.encode(dataset, classifies=classifies, fill=False)
+    if package == "catboost":
+        data.check_variation(name, rows.train.x.astype(np.float32))
     classes = np.unique(rows.train.y) if classifies else None
     plan = Plan(name, parameters, patience, class_weight, classes, data.base())
     _check_base(plan.base, package, classes)

@@ -14,16 +14,18 @@ import json
 import warnings
 import zipfile
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import data
+import neighbour_ties
 import numpy as np
 import sklearn
 import skops.io
 import validation
 from data import Refused
-from scipy.sparse import csr_matrix
+from scipy.sparse import csr_matrix, diags, issparse
 from sklearn.base import clone, is_classifier
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
@@ -87,6 +89,8 @@ def train() -> None:
     dataset.check_model(name, classifies=classifies)
     fill = not get_tags(estimator).input_tags.allow_nan
     rows = data.encode(dataset, classifies=classifies, fill=fill, sparse=chosen.sparse)
+    if name == "gaussian_nb":
+        data.check_variation(name, rows.train.x)
     words = rows.word_places
     if words and name == "logistic_regression" and "C" not in parameters:
         estimator.set_params(C=_C_FOR_WORDS)
@@ -94,10 +98,12 @@ def train() -> None:
     def fit(attempt: validation.Attempt) -> validation.Fitted:
         try:
             model = _fit(clone(estimator), attempt.trained, words, scale=scale)
-            model.predict(attempt.trained.x[:1])  # some estimators check their parameters only now
+            _answer(model, "predict", attempt.trained.x[:1])  # some estimators check their parameters only now
         except ValueError as error:
             raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
-        return validation.Fitted(model, model.predict)
+        methods = [one for one in ("predict_proba", "decision_function") if hasattr(model, one)]
+        class_scores = partial(_answer, model, methods[0]) if methods else None
+        return validation.Fitted(model, partial(_answer, model, "predict"), class_scores=class_scores)
 
     print(f"training {name} on {len(rows.train.y)} rows of {rows.train.x.shape[1]} features")
     with warnings.catch_warnings():
@@ -130,6 +136,8 @@ def _make(name: str, path: str, parameters: dict[str, Any]) -> Any:
         chosen.setdefault("max_iter", max_iter)
     if "class_weight" in known:
         chosen.setdefault("class_weight", "balanced")
+    if chosen.get("weights") == "distance":  # the brute search has large relative errors in small distances
+        chosen.setdefault("algorithm", "ball_tree")
     if "random_state" in known:
         chosen["random_state"] = seed
     if "n_jobs" in known and name != "logistic_regression":
@@ -144,19 +152,32 @@ def _make(name: str, path: str, parameters: dict[str, Any]) -> Any:
 
 def _fit(estimator: Any, rows: Rows, words: list[int], *, scale: bool) -> Any:
     """The trained model. With `scale`, it standardises all features but the `words`."""
-    if not scale or len(words) == rows.x.shape[1]:
-        return estimator.fit(rows.x, rows.y)
-    is_dense = isinstance(rows.x, np.ndarray)
-    scaler = StandardScaler(with_mean=is_dense).fit(rows.x)
-    scaler.mean_[words], scaler.scale_[words] = 0, 1
-    x = scaler.transform(rows.x)
-    if is_dense:
-        return make_pipeline(scaler, estimator.fit(x, rows.y))
-    # The scaler can't centre a sparse X. These models are linear, so their intercept takes over the means.
-    means = scaler.mean_ / scaler.scale_
-    estimator.fit(x - csr_matrix(np.ones((len(rows.y), 1))) @ csr_matrix(means), rows.y)
-    estimator.intercept_ = estimator.intercept_ - estimator.coef_ @ means
-    return make_pipeline(scaler, estimator)
+    x, steps = rows.x, []
+    if scale and len(words) < x.shape[1]:
+        scaler = StandardScaler(with_mean=not issparse(x)).fit(x).set_params(with_mean=True)
+        scaler.mean_[words], scaler.scale_[words] = 0, 1
+        x, steps = _standardised(scaler, x), [scaler]
+    if hasattr(estimator, "n_neighbors"):
+        x = neighbour_ties.shifted(x, words)
+        if steps:
+            steps.append(neighbour_ties.limiter(x.shape[1]))
+    estimator.fit(x, rows.y)
+    return make_pipeline(*steps, estimator) if steps else estimator
+
+
+def _standardised(scaler: Any, x: Any) -> Any:
+    """The scaler refuses to centre a sparse X. But the means of words are zero, so X stays sparse."""
+    if not issparse(x):
+        return scaler.transform(x)
+    means = csr_matrix(np.ones((x.shape[0], 1))) @ csr_matrix(scaler.mean_)
+    return (x - means) @ diags(1 / scaler.scale_)
+
+
+def _answer(model: Any, method: str, x: Any) -> np.ndarray:
+    """Call a method of a trained model, even if X is sparse."""
+    if issparse(x) and hasattr(model, "steps"):
+        model, x = model[-1], _standardised(model[0], x)
+    return np.asarray(getattr(model, method)(x))
 
 
 def signature(model: Any) -> dict[str, Any]:
