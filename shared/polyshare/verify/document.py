@@ -17,6 +17,7 @@ from polyshare.domain.manifest import LIST, Entry, Manifest
 from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.domain.saved import RESUMED
+from polyshare.domain.scores import CLASS
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 from polyshare.verify.signature import FIELD, signing_key, statement, training_root
@@ -165,7 +166,8 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     hidden = (FIELD, DATA_REPORT) if document.result else (FIELD,)
     if rows := scored_on(document):
         found[_SCORED_ON] = rows
-    return found | {name.replace("_", " "): value for name, value in sorted(sealed.items()) if name not in hidden}
+    shown = [name for name in sorted(sealed) if name not in hidden and not name.startswith(CLASS)]
+    return found | {name.replace("_", " "): sealed[name] for name in shown}
 
 
 def side_by_side(columns: Sequence[Mapping[str, Any]]) -> list[tuple[str, list[Any]]]:

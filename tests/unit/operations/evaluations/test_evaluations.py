@@ -261,5 +261,8 @@ def test_pages_show_the_leaderboard_a_models_scores_and_the_details(tmp_path):
     marked = add_rows(http.world, rows=changed(ROWS, "late", "<i>lost", {1, 2}), name="marked")
     shown = page(evaluate(http.world, model, marked)) + page(marked, tab="leaderboard", sort="recall:<i>lost")
     assert ("By class" in shown, "&lt;i&gt;lost" in shown, "<i>" in shown) == (True, True, False)
+    older = add_rows(http.world, name="older")
+    with_released_metrics(http.world, evaluate(http.world, model, older))
+    assert "acme/late@1</a>" in page(older, tab="leaderboard")  # it has no classes, like a regression
     for tab in ("card", "files", "training", "lineage", "settings"):
         page(found, tab=tab)

@@ -100,7 +100,7 @@ def test_a_bound_can_name_a_class_with_any_characters(world):
         promote(world, bad)
     require(world, dataset, where=["recall>0.5"])
     with pytest.raises(Conflict, match="don't have exactly two classes, so name one, as in recall:no"):
-        promote(world, good)
+        promote(world, bad)
 
 
 def test_an_evaluation_that_is_older_than_a_metric_says_how_to_get_it(world):
