@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import Any
 
 import data
-import neighbour_ties
 import numpy as np
+import rounding
 import sklearn
 import skops.io
 import validation
@@ -158,10 +158,14 @@ def _fit(estimator: Any, rows: Rows, words: list[int], *, scale: bool) -> Any:
         scaler.mean_[words], scaler.scale_[words] = 0, 1
         x, steps = _standardised(scaler, x), [scaler]
     if hasattr(estimator, "n_neighbors"):
-        x = neighbour_ties.shifted(x, words)
+        x = rounding.shifted(x, words)
         if steps:
-            steps.append(neighbour_ties.limiter(x.shape[1]))
+            steps.append(rounding.limiter(x.shape[1]))
     estimator.fit(x, rows.y)
+    if type(estimator).__name__ == "SVC":
+        rounding.favour_first_class(estimator)
+    if type(estimator).__name__ == "GaussianNB":
+        rounding.limit_variances(estimator, x)
     return make_pipeline(*steps, estimator) if steps else estimator
 
 

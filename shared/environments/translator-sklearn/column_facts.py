@@ -177,7 +177,9 @@ def _bounds_of_predictor(step: Any) -> Bounds | None:
     return None
 
 
-def _bounds_of_rows(rows: np.ndarray) -> Bounds:
+def _bounds_of_rows(rows: np.ndarray) -> Bounds | None:
+    if not len(rows):  # an SVR can have no support vectors
+        return None
     return rows.min(axis=0), rows.max(axis=0)
 
 
