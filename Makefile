@@ -78,6 +78,10 @@ bench: .make/bench  ## the speed goals, as ratios against named peers in the sam
 test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
 	$(BIN)/pytest -m '' tests/translation
 
+test-tables: setup-dev  ## 2,000 generated tables trained, translated and predicted, and all estimators of scikit-learn translated
+	$(BIN)/python -m tests.tables --cases 2000
+	$(BIN)/python -m tests.tables.all_estimators
+
 test-terraform: .make/terraform/ready  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
 	PATH="$(TERRAFORM)/bin:$$PATH" PROVIDERS="$(TERRAFORM)/plugins" infra/terraform/test.sh
 
@@ -255,5 +259,5 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 
 -include contracts/contracts.mk
 .PHONY: help setup setup-dev demo demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
-  compile-tests test-exhaustive test-translation test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
+  compile-tests test-exhaustive test-translation test-tables test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
   test-inboxes test-arm64 test-cluster test-platform test-upgrade test-images

@@ -1,0 +1,45 @@
+"""Compares the predictor's answers to a file of fresh rows with those of the native model."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import numpy as np
+
+from polyshare.data.report import Refused, Unreadable
+from polyshare.inference.predictor import Predictor
+from polyshare.translation import agreement, certificate
+from polyshare.translation.pipeline import Translated
+
+
+def difference(made: Translated, fresh: Path, native: Path) -> str:
+    """Describe how the answers differ; empty if they agree. The file `native` has `numbers`, `label` or both."""
+    document = certificate.decode(made.certificate.read_bytes())
+    try:
+        outputs = dict(Predictor(made.model, document.rules(), threads=1).predict(fresh).outputs)
+    except (Refused, Unreadable) as error:
+        return f"the predictor refused the fresh rows: {error}"
+    with np.load(native) as arrays:
+        expected = dict(arrays)
+    labels = outputs.pop("label", None)
+    if "numbers" in expected:
+        ((name, found),) = outputs.items()
+        output = next(one for one in document.outputs if one.name == name)
+        numbers = expected["numbers"].reshape(found.shape).astype(float)
+        allowed = _allowed(numbers, output)
+        is_close = np.abs(found - numbers) <= allowed
+        if not is_close.all():
+            first = tuple(np.argwhere(~is_close)[0])
+            return f"{np.sum(~is_close)} fresh {name} differ, such as {found[first]!r} and {numbers[first]!r}"
+    if "label" in expected:
+        differs = np.ravel(labels).astype(str) != np.ravel(expected["label"]).astype(str)
+        if differs.any():
+            return f"{differs.sum()} fresh labels differ"
+    return ""
+
+
+def _allowed(numbers: np.ndarray, output: agreement.Output) -> np.ndarray:
+    """The differences that the certificate allows."""
+    tolerance = agreement.TOLERANCES[output.precision]
+    scale = max(output.scale, np.sqrt(np.mean(numbers**2)))
+    return tolerance.absolute * scale + tolerance.relative * np.abs(numbers)
