@@ -64,6 +64,7 @@ def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> d
     from polyshare.data import columns, layout
     from polyshare.data.files.sources import Source, is_clutter
     from polyshare.data.report import Refused, Report
+    from polyshare.inference.evaluation.request import reading_of
     from polyshare.inference.evaluation.rows import SPLITS
 
     document = client.checked_document(dataset)
@@ -76,6 +77,6 @@ def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> d
             raise Invalid(f"{dataset} has no table, so it has no columns to show")
         with tempfile.TemporaryDirectory(prefix="polyshare-columns-") as folder:
             client.fetch(document, folder, paths=[first.name])
-            return columns.describe(Path(folder, first.name), parameters)
+            return columns.describe(Path(folder, first.name), reading_of(parameters))
     except Refused as error:
         raise Invalid(str(error)) from error

@@ -63,6 +63,17 @@ def test_parameters_that_change_no_label_are_not_recorded(run, parameters, files
     assert outcome(run(files, NUMBER, trained(**parameters))) == (2, 0, {})
 
 
+def test_code_of_one_column_applies_to_its_labels(run):
+    assert outcome(run(CODED, NUMBER, trained(missing="y:-200"))) == (2, 0, {"missing": "y:-200"})
+    assert outcome(run("x,y\n-200,9\n1,1\n", NUMBER, trained(missing="x:-200"))) == (2, 0, {})
+
+
+def test_code_that_the_training_did_not_know_gets_a_warning(run):
+    warnings = " ".join(run(CODED, NUMBER, trained(missing="x:99"))["warnings"])
+    assert "-200 is far from the other values of 'y' (2 rows)" in warnings
+    assert "--param missing=x:99,-200" in warnings
+
+
 def test_stated_parameter_replaces_that_of_the_training(run):
     assert outcome(run(CODED, NUMBER, trained(missing="-200"), missing="3")) == (3, pytest.approx(406 / 3), {})
 

@@ -20,13 +20,14 @@ _CODE_GAP = 1  # the least distance of a code from the other values, as a multip
 
 def check(tables: Sequence[Table], columns: Mapping[str, np.ndarray], options: Options, report: Report) -> None:
     """`columns` has the values of the training tables' columns of numbers."""
-    _check_unstated(columns, options, report)
+    check_unstated(columns, options, report)
     _check_named_columns(tables, options, report)
     for code in words.missing_numbers(options):
         _check_ordinary_values(tables, columns, code, options, report)
 
 
-def _check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: Report) -> None:
+def check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: Report) -> None:
+    """Warn of codes that the parameter `missing` lacks."""
     places: dict[float, list[str]] = {}
     for name, values in columns.items():
         for code in _codes(values):

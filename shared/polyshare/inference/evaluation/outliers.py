@@ -41,7 +41,7 @@ class Detections:
         self._batches: list[Batch] = []
         codes = classes.spelling_codes(labels)
         names = labels.names(codes)
-        rows = {name: int(np.sum(codes == code)) for code, name in names.items()}
+        rows = dict(zip(names.values(), np.bincount(codes).tolist(), strict=True))
         outliers = _stated(stated, rows, labels.origin) if stated else _inferred(rows, labels.origin)
         self._true = np.isin(codes, [code for code, name in names.items() if name in outliers]).astype(int)
         inliers = [name for name in rows if name not in outliers]

@@ -36,7 +36,7 @@ class Request:
     @property
     def reading(self) -> dict[str, str]:
         """The parameters that the reader of files knows."""
-        return _reading(self.parameters)
+        return reading_of(self.parameters)
 
     @property
     def of_predictor(self) -> dict[str, str]:
@@ -66,7 +66,7 @@ def check_parameters(parameters: Mapping[str, str]) -> None:
         if name not in allowed:
             raise Failure("data", f"an evaluation has no parameter {name!r}; use {', '.join(allowed)}")
     with reported_as("data"):
-        Options.of(_reading(parameters))
+        Options.of(reading_of(parameters))
     items_of(parameters.get("positive", ""))
 
 
@@ -79,7 +79,8 @@ def items_of(text: str) -> tuple[str, ...]:
         raise Failure("data", f"{text!r} is not {rule}") from error
 
 
-def _reading(parameters: Mapping[str, str]) -> dict[str, str]:
+def reading_of(parameters: Mapping[str, str]) -> dict[str, str]:
+    """The parameters of an evaluation that the reader of files knows."""
     return {name: value for name, value in parameters.items() if name not in ("text", *PARAMETERS_OF_SCORES)}
 
 

@@ -18,7 +18,7 @@ from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed, listed
 from polyshare.data.table import Cells, Table, texts
-from polyshare.data.training import target_column
+from polyshare.data.training import codes, target_column
 from polyshare.inference.evaluation import labels
 from polyshare.inference.evaluation.failure import Failure, reported_as
 from polyshare.inference.evaluation.inheritance import Inheritance
@@ -91,7 +91,11 @@ class Tables:
         (name,) = files[0].columns[target].columns
         classes = [] if self._request.blind else list(map(str, self._predictor.classes))
         tables = [file.columns[target].renamed([name]) for file in files]
-        return self._inheritance.labels(tables, partial(Labels.read, tables, f"column {name!r}", classes=classes))
+        found = self._inheritance.labels(tables, partial(Labels.read, tables, f"column {name!r}", classes=classes))
+        if len(found) and not self._predictor.classes:  # a label that is no class gets another warning
+            options = self._options if self._request.blind else self._model.options
+            codes.check_unstated({name: found.values}, options, self._report)
+        return found
 
     def _groups(self, files: Sequence[_File], is_scored: np.ndarray) -> Cells | None:
         if (by := self._request.by) is None:
