@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -21,6 +21,7 @@ from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import codes, target_column
 from polyshare.inference.evaluation import labels
 from polyshare.inference.evaluation.failure import Failure, reported_as
+from polyshare.inference.evaluation.features import Features
 from polyshare.inference.evaluation.inheritance import Inheritance
 from polyshare.inference.evaluation.labels import Labels
 from polyshare.inference.evaluation.request import Request, items_of
@@ -49,6 +50,7 @@ class Tables:
         self._model = predictor.reader(Report(), request.reading)
         self._inheritance = Inheritance(self._model.options, request, report)
         self._options = self._inheritance.options
+        self._features = Features(predictor, self._model, request)
         self._series = Series.of(request)
         self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
@@ -128,13 +130,14 @@ class Tables:
         return next(self._parts(source, options, Report()))
 
     def _fits_training(self, part: Table) -> bool:
-        """Whether a table has the labels, and begins with a row that the model can read."""
+        """Whether a table has the labels, and a header only if the training data had one."""
         if part.has_header != self._model.had_header:
             return False
         try:
             if self._located(part, Report())[1] is None:
                 return False
-            self._model.of_table(self._features(part.head(1)))
+            if not part.has_header:  # header=false makes a header the first row
+                self._model.of_table(self._inputs(part.head(1)))
         except Unreadable:
             return False
         return True
@@ -192,8 +195,9 @@ class Tables:
             if not is_required and not pieces and len(table.columns) != len(self._first.columns):
                 raise Unreadable(f"{table.file} has other columns than {self._first.file}")
             targets = self._label_columns(table, name)
-            self._check_inputs(table, targets.values())
-            pieces.append({wanted: _only(table, own) for wanted, own in (self._key_columns(table) | targets).items()})
+            self._features.check(table, targets.values())
+            own_names = self._key_columns(table) | targets
+            pieces.append({wanted: _only(table, own) for wanted, own in own_names.items()})
             self._bytes_read += sum(cells.nbytes for cells in part.columns.values())
             if self._bytes_read <= _KEPT_BYTES:
                 kept.append(part)
@@ -231,22 +235,6 @@ class Tables:
             return table, None  # in a table of another width, the target's position means nothing
         return table, table.find(target)
 
-    def _check_inputs(self, table: Table, targets: Iterable[str]) -> None:
-        for label in sorted(self._input_columns(table).intersection(targets)):
-            raise Failure(
-                "inputs",
-                f"the model takes column {label!r} as an input, but that column has the labels. If it is a feature, "
-                "name the column of the labels with --param target=COLUMN",
-            )
-
-    def _input_columns(self, table: Table) -> set[str]:
-        """The columns of a table that the model takes by name."""
-        if not table.has_header:
-            return set()
-        stated = self._request.parameters.get("text")
-        wanted = [*self._predictor.columns, *(stated.split(",") if stated else [])]
-        return {own for name in wanted if (own := table.find(name))}
-
     def _no_labels(self) -> Failure:
         target = self._targets[0]
         if not self._unlabelled:
@@ -271,32 +259,14 @@ class Tables:
                 if len(unlabelled) == len(part):
                     continue
                 with reported_as("data"):
-                    features = self._features(part).without(unlabelled)
+                    features = self._inputs(part).without(unlabelled)
                 batches = self._predictor.stream_table(features, self._report, parameters)
                 yield len(features), [batch.outputs for batch in batches]
 
-    def _features(self, part: Table) -> Table:
-        """The table without its labels and its dropped columns. Groups and times stay if they can be inputs."""
+    def _inputs(self, part: Table) -> Table:
         table, label = self._located(part, Report())
-        removed = {
-            *self._label_columns(table, label).values(),
-            *map(table.need, Options.of(self._request.reading).drop),
-        }
-        columns = {name: cells for name, cells in table.columns.items() if name not in removed}
-        inputs = self._input_columns(table)
-        others = [*map(table.find, self._request.model_targets), *reversed(self._key_columns(table).values())]
-        for name in others:
-            if name in columns and name not in inputs and self._has_surplus(columns.keys() - table.unnamed):
-                del columns[name]
-        if not columns:
-            raise Failure("inputs", f"{table.file} has only the column of the labels: add the model's inputs")
-        return replace(table, columns=columns, originals={}, margin=0)
-
-    def _has_surplus(self, columns: set[str]) -> bool:
-        """Whether these are more columns than the model takes by position."""
-        if self._model.encoding:
-            return len(columns) > len(self._model.trained_columns()) - max(len(self._request.model_targets), 1)
-        return len(columns) > sum(one.width or 1 for one in self._predictor.inputs)
+        labelled, keys = self._label_columns(table, label), self._key_columns(table)
+        return self._features.of(table, labelled.values(), list(keys.values()))
 
 
 def _by_position(table: Table, names: Sequence[str], target: str, report: Report) -> Table:

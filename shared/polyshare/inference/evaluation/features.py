@@ -1,0 +1,60 @@
+"""Decides which columns of a labelled table a model receives."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
+
+from polyshare.data.inputs import Reader
+from polyshare.data.options import Options
+from polyshare.data.table import Table
+from polyshare.inference.evaluation.failure import Failure
+from polyshare.inference.evaluation.request import Request
+from polyshare.inference.predictor import Predictor
+
+
+@dataclass(frozen=True)
+class Features:
+    """`reader` is that of the predictor. All methods raise Failure or Unreadable."""
+
+    predictor: Predictor
+    reader: Reader
+    request: Request
+
+    def check(self, table: Table, labels: Collection[str]) -> None:
+        """Refuse a model that takes one of the columns of `labels` by name."""
+        if taken := self._by_name(table).intersection(labels):
+            raise Failure(
+                "inputs",
+                f"the model takes column {min(taken)!r} as an input, but that column has the labels. If it is a "
+                "feature, name the column of the labels with --param target=COLUMN",
+            )
+
+    def of(self, table: Table, labels: Collection[str], keys: Sequence[str]) -> Table:
+        """The table without its labels and its dropped columns. The `keys` stay if they can be inputs."""
+        dropped = map(table.need, Options.of(self.request.reading).drop)
+        removed = {*labels, *dropped}
+        columns = {name: cells for name, cells in table.columns.items() if name not in removed}
+        inputs = self._by_name(table)
+        unscored_targets = map(table.find, self.request.model_targets)
+        for name in (*unscored_targets, *keys):
+            if name in columns and name not in inputs and self._has_surplus(columns.keys() - table.unnamed):
+                del columns[name]
+        if not columns:
+            raise Failure("inputs", f"{table.file} has only the column of the labels: add the model's inputs")
+        return replace(table, columns=columns, originals={}, margin=0)
+
+    def _by_name(self, table: Table) -> set[str]:
+        """The columns of a table that the model takes by name."""
+        if not table.has_header:
+            return set()
+        stated = self.request.parameters.get("text")
+        wanted = [*self.predictor.columns, *(stated.split(",") if stated else [])]
+        return {own for name in wanted if (own := table.find(name))}
+
+    def _has_surplus(self, columns: set[str]) -> bool:
+        """Whether these are more columns than the model takes by position."""
+        if self.reader.encoding:
+            targets = max(len(self.request.model_targets), 1)
+            return len(columns) > len(self.reader.trained_columns()) - targets
+        return len(columns) > sum(one.width or 1 for one in self.predictor.inputs)
