@@ -25,6 +25,8 @@ def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path:
         check_signed_training(client)
         check_aliases(server, client)
         check_evaluations(server, client)
+        if number >= 4:
+            check_scores(server, client)
 
 
 def check_signed_training(client: Machine) -> None:
@@ -57,3 +59,17 @@ def check_evaluations(new: Machine, old: Machine) -> None:
     old.polyshare("fetch", "local/digits", "-o", "evaluated")
     assert old.json("verify", "evaluated")["verdict"] == "verified"
     old.polyshare("audit-ledger")
+
+
+def check_scores(new: Machine, old: Machine) -> None:
+    """The old client knows fewer metrics, and expects each of them in every group. A group of one class has fewer."""
+    evaluation = ("evaluate", "local/digits-forest@1", "--dataset", "local/digits", "--by", "digit", "--wait")
+    found = new.json(*evaluation)
+    new.polyshare(
+        "alias", "require", "local/digits-forest@best", "--dataset", "local/digits", "--where", "recall:3>0.5"
+    )
+    assert "GROUP" in old.polyshare("evaluations", found["id"]).stdout
+    assert "roc_auc" in old.polyshare("leaderboard", "local/digits").stdout
+    assert "recall:3>0.5" in old.polyshare("alias", "list", "local/digits-forest").stdout
+    old.polyshare("fetch", found["id"], "-o", "scores")
+    assert old.json("verify", "scores", "--offline")["verdict"] == "verified"

@@ -32,6 +32,17 @@ def drift(count=600, seed=0):
     return frame
 
 
+def two_sites(hours=200, seed=0):
+    """An hourly log of two levels that wander slowly, with a noisy measurement of each."""
+    chance = np.random.default_rng(seed)
+    levels = (np.array([10, 50]) + chance.normal(0, 0.3, (hours, 2)).cumsum(axis=0)).ravel()
+    at = pd.date_range("2024-03-01", periods=hours, freq="h").repeat(2)
+    noisy = levels + chance.normal(0, 2, len(levels))
+    return pd.DataFrame({"at": at, "site": ["north", "south"] * hours, "load": noisy, "level": levels}).round(
+        {"load": 2}
+    )
+
+
 def meter(days=30, seed=0):
     """An hourly meter that is high from 8 to 18 o'clock."""
     at = pd.date_range("2024-03-01", periods=24 * days, freq="h")

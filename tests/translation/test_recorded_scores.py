@@ -4,7 +4,7 @@ import pytest
 
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
-from tests.support.measurements import csv, drift, meter, notes, ordinary, patients
+from tests.support.measurements import csv, drift, meter, notes, ordinary, patients, two_sites
 
 FOREST = {"estimator": "random_forest", "n_estimators": 10}
 TRAINERS = [
@@ -61,6 +61,18 @@ def test_free_text_is_learnt(image, parameters, train):
     assert found["metric_validation_accuracy"] > 0.99
     assert found["metric_validation_accuracy_baseline"] == 0.875
     assert "(baseline 0.875)" in found["data_report"]
+    assert found["metric_validation_roc_auc"] > 0.99
+    assert found["metric_validation_average_precision_baseline"] == 0.125
+    assert "recall / precision on the validation rows" in found["data_report"]
+
+
+def test_forecast_that_is_worse_than_the_previous_value_of_its_site_gets_a_warning(train):
+    frame = two_sites()
+    found = train(frame)
+    steps = frame.groupby("site")["level"].diff()[-int(found["metric_validation_rows"]) :]
+    assert found["metric_validation_mae_previous"] == pytest.approx(steps.abs().mean())
+    assert 0.9 < found["metric_validation_r2"] < found["metric_validation_r2_previous"]
+    assert "no better than repeating the previous value of the same 'site'" in found["data_report"]
 
 
 def test_model_without_its_signal_is_no_better_than_its_baseline(train):

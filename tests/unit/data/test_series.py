@@ -1,0 +1,38 @@
+"""A training that is split by time records its series, and knows the row before each row."""
+
+import numpy as np
+import pytest
+
+from tests.support.measurements import csv, drift, ordinary, two_sites
+from tests.support.parcels import read
+
+
+@pytest.mark.parametrize("parameters", [{}, {"time": "at"}, {"time": "at", "group": "site"}], ids=str)
+def test_rows_of_one_time_are_told_apart_by_their_group(parameters, tmp_path):
+    found, _ = read(tmp_path, csv(two_sites()), **parameters)
+    assert {name: found.rules["series"][name] for name in ("time", "group")} == {"time": "at", "group": "site"}
+    assert found.previous["train"].tolist() == [-1, -1, *range(398)]
+
+
+def test_hour_beside_the_day_is_no_group_because_the_hour_before_predicts_better(tmp_path):
+    log = drift()
+    found, _ = read(tmp_path, csv(log.assign(at=log["at"].dt.date, hour=log["at"].dt.hour)), target="y", time="at")
+    assert "group" not in found.rules["series"]
+    assert found.previous["train"].tolist() == list(range(-1, 599))
+
+
+def test_test_files_have_a_series_of_their_own(tmp_path):
+    log = drift()
+    found, _ = read(tmp_path, {"train.csv": csv(log[:500]), "test.csv": csv(log[500:][::-1])})
+    assert found.previous["test"].tolist() == [*range(1, 100), -1]
+
+
+def test_rows_in_order_have_a_previous_row_but_no_recorded_time(tmp_path):
+    found, _ = read(tmp_path, csv(ordinary()), split="order")
+    assert "series" not in found.rules
+    assert np.array_equal(found.previous["train"], np.arange(-1, 299))
+
+
+def test_random_split_has_no_series(tmp_path):
+    found, _ = read(tmp_path, csv(drift()), split="random")
+    assert ("series" in found.rules, found.previous) == (False, {})
