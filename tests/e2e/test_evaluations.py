@@ -55,7 +55,12 @@ def test_scores_are_proven_offline_and_in_the_browser_and_can_be_repeated(stack,
     found = stack.json("evaluate", model, "--dataset", dataset, "--wait")
     (trained,) = stack.json("compare", model).values()
     assert found["scores"]["f1"]["value"] == pytest.approx(trained["metric f1"])
-    assert "trained on this dataset" in stack.polyshare("leaderboard", "local/scored-digits").stdout
+    assert found["trained_on"] is None  # only the folder test is scored
+
+    (training_rows,) = (digits / "train").iterdir()
+    learnt = stack.json("dataset", "add", str(training_rows), "--name", "learnt-digits")["id"]
+    found = stack.json("evaluate", model, "--dataset", learnt, "--wait")
+    assert "trained on rows of this dataset" in stack.polyshare("leaderboard", "local/learnt-digits").stdout
     assert "95% INTERVAL" in stack.polyshare("evaluations", found["id"]).stdout
     assert "MATCH" in stack.polyshare("reproduce", found["id"], "--attest").stdout
 
@@ -63,10 +68,11 @@ def test_scores_are_proven_offline_and_in_the_browser_and_can_be_repeated(stack,
     stack.polyshare("fetch", found["id"], "-o", str(folder))
     report = stack.json("verify", str(folder), "--offline")
     (claim,) = (one for one in report["claims"] if one["name"] == "scores")
-    assert (report["verdict"], f"f1 {trained['metric f1']:.4f}" in claim["detail"]) == ("verified", True)
+    assert (report["verdict"], f"f1 {found['scores']['f1']['value']:.4f}" in claim["detail"]) == ("verified", True)
+    assert f"the model was trained on {found['rows']} of the rows" in claim["detail"]
     document, scores = json.loads((folder / "polyshare.json").read_text()), (folder / "evaluation.json").read_text()
     case = {"trust": stack.json("trust", "show"), "document": document, "files": {"evaluation.json": scores}}
-    better = re.sub(r'"value": 0\.\d+', '"value": 1.0', scores)
+    better = re.sub(r'"low": [\d.]+', '"low": 1.0', scores)
     forgeries = [case | {"files": {"evaluation.json": better}}, case | {"document": document | {"kind": "model"}}]
     honest, *forged = in_javascript([case, *forgeries])
     assert ["scores", "proven", claim["detail"]] in honest["claims"]

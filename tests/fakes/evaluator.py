@@ -23,11 +23,14 @@ def evaluate(options, inputs):
             (layout.data / path).parent.mkdir(parents=True, exist_ok=True)
             (layout.data / path).write_bytes(data)
         evaluation.run_of(None, layout, options, Limits(), layout.work / "log")
+        trained = sorted(layout.data.glob("trained-*"))
         try:
             request = Request.of(json.loads((layout.config / "options.json").read_bytes()))
-            found = score(layout.channel("translation"), layout.channel("test"), request)
+            found = score(layout.channel("translation"), layout.channel("test"), request, trained)
         except Failure as failure:
             return {}, {evaluation.PROBLEM: failure.problem}, str(failure)
+        if trained:
+            (layout.output / "seen.json").write_text(json.dumps(found.pop("seen")))
         (layout.output / evaluation.FILE).write_text(json.dumps(found))
         metadata = evaluation.keep_result(layout)
         return {evaluation.FILE: (layout.model / evaluation.FILE).read_bytes()}, metadata, ""

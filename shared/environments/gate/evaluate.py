@@ -2,6 +2,8 @@
 
 The options are the fields of polyshare.inference.evaluation.request.Request. Writes evaluation.json. If the evaluation
 is refused, the problem and its message go to failure.json, with exit code 1.
+
+Each `--trained FOLDER` is a dataset of the model's training. seen.json then gets the number of scored rows among them.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ import json
 import sys
 from pathlib import Path
 
-from polyshare.inference.evaluation.evaluating import evaluate
+from polyshare.inference.evaluation.evaluating import SEEN, evaluate
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.request import Request
 
@@ -20,12 +22,15 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     for name in ("model", "data", "options", "out"):
         parser.add_argument(f"--{name}", required=True, type=Path)
+    parser.add_argument("--trained", action="append", default=[], type=Path)
     args = parser.parse_args()
     try:
-        found = evaluate(args.model, args.data, Request.of(json.loads(args.options.read_bytes())))
+        found = evaluate(args.model, args.data, Request.of(json.loads(args.options.read_bytes())), args.trained)
     except Failure as failure:
         _write(args.out / "failure.json", {"problem": failure.problem, "message": str(failure)})
         sys.exit(1)
+    if SEEN in found:
+        _write(args.out / "seen.json", found.pop(SEEN))
     _write(args.out / "evaluation.json", found)
 
 

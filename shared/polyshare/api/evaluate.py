@@ -108,7 +108,8 @@ class Evaluation(Shown, kw_only=True):
     error: str | None = None
     warnings: list[str] = []
     trained_on: str | None = None
-    """`this dataset`, `a copy of this dataset` or `another version of this dataset`, if the model was."""
+    """If the model was trained on scored rows: `this dataset`, `a copy of this dataset`, `another version of this
+    dataset` or `rows of this dataset`."""
     target: str | None = None
     rows: Size | None = None
     parameters: dict[str, str] = {}
@@ -175,8 +176,8 @@ class Ranking(Struct):
 
     @property
     def columns(self) -> dict[str, Score]:
-        """Each metric that any place has, with the score of the first such place. All places have the same baseline."""
-        found: dict[str, Score] = {}
+        """Each metric that any place has, with the score of the first such place. The ranking's metric comes first."""
+        found = {self.metric: self.places[0].evaluation.scores[self.metric]}
         for place in self.places:
             for metric, score in (place.scores or place.evaluation.scores).items():
                 found.setdefault(metric, score)

@@ -25,7 +25,9 @@ FIELDS = {  # part of a score → its field in the metadata
 }
 POSITIVE = "positive_class"  # a field of a result, if the labels have two classes
 CLASS = "scores_of_class_"  # with a number from 0: the field with the name, the rows and the scores of a class, as JSON
-OVERLAP = "trained_on"  # a field of an evaluation: how its dataset is related to the model's training data
+# Fields of an evaluation: how its dataset is related to the model's training data. The job compares the rows of those
+# that are RELATED, and its result has the number of SEEN_ROWS. For others, the OVERLAP is all that is known.
+OVERLAP, RELATED, SEEN_ROWS = "trained_on", "compared_with", "seen_rows"
 INHERITED = "inherited_"  # begins the field of each parameter of a training that changed the scored rows or labels
 _LOWEST_ROUNDED_R2 = -1.0
 

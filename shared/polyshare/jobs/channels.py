@@ -11,6 +11,7 @@ T = TypeVar("T")
 CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
 PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
 TRANSLATION, TEST = "translation", "test"  # the channels of an evaluation
+TRAINED = "trained-"  # with a number, its channel for each dataset that the model has learnt from
 
 
 def check_channels(channels: Collection[str], *, has_dataset: bool) -> None:

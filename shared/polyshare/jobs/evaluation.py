@@ -12,15 +12,16 @@ import msgspec
 from polyshare.api import Scoring
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
-from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE
+from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE, SEEN_ROWS
 from polyshare.errors import Invalid, printable
-from polyshare.jobs.channels import TEST, TRANSLATION
+from polyshare.jobs.channels import TEST, TRAINED, TRANSLATION
 from polyshare.jobs.contract import Layout
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run
 from polyshare.translation import untrusted_files
 
 FILE, MAX_BYTES = "evaluation.json", 1024 * 1024
+_SEEN_FILE = "seen.json"  # apart from the result, which can then be repeated without the training's datasets
 PROBLEM = "problem"  # a field of a failed evaluation's result: the kind of its failure
 OPTIONS = "by", "least_rows", "blind"  # of a request, besides its parameters
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
@@ -44,10 +45,12 @@ def run_of(environment: Prepared, layout: Layout, options: Mapping[str, Any], li
     chosen = {name: options[name] for name in ("parameters", *OPTIONS)}
     (layout.config / "options.json").write_bytes(msgspec.json.encode({"rules": rules, **chosen}))
     inputs = {"model": layout.channel(TRANSLATION), "data": layout.channel(TEST), "config": layout.config}
-    mounts = [Mount(folder, f"{_IN}/{name}") for name, folder in inputs.items()]
+    trained = {folder.name: folder for folder in sorted(layout.data.glob(f"{TRAINED}*"))}
+    mounts = [Mount(folder, f"{_IN}/{name}") for name, folder in (inputs | trained).items()]
     mounts.append(Mount(layout.output, _OUT, writable=True))
     command = ["python", f"{PROGRAMS}/evaluate.py", "--model", f"{_IN}/model", "--data", f"{_IN}/data"]
     command += ["--options", f"{_IN}/config/options.json", "--out", _OUT]
+    command += [f"--trained={_IN}/{name}" for name in trained]
     return Run(environment, tuple(command), tuple(mounts), REPEATABLE, limits, log)
 
 
@@ -75,6 +78,8 @@ def keep_result(layout: Layout) -> dict[str, Scalar]:
         fields[POSITIVE] = printable(scoring.positive)
     for at, one in enumerate(scoring.classes):
         fields[f"{CLASS}{at}"] = msgspec.json.encode(one).decode()
+    if (layout.output / _SEEN_FILE).exists():
+        fields[SEEN_ROWS] = untrusted_files.decode(layout.output / _SEEN_FILE, MAX_BYTES, int)
     if scoring.warnings:
         fields["warnings"] = "\n".join(map(_short, scoring.warnings[:_MOST_WARNINGS]))
     return fields

@@ -41,8 +41,9 @@ def requested_by(partner: str) -> Condition:
 
 
 def has_input(*ids: str) -> Condition:
-    """The asset was made from one of these. An index answers this."""
-    return assets.c.id.in_(sa.select(parents.c.asset).where(parents.c.parent.in_(ids)))
+    """The asset scores one of these translations, or on one of these datasets. An index answers this."""
+    is_scored = parents.c.role.in_([TRANSLATION, TEST])
+    return assets.c.id.in_(sa.select(parents.c.asset).where(parents.c.parent.in_(ids), is_scored))
 
 
 def evaluable(organisations: list[str], now: float) -> Condition:

@@ -115,6 +115,7 @@ class Reading(msgspec.Struct, frozen=True):
     header: bool = True  # else they are numbered
     parameters: dict[str, str] = {}  # of the reader, as the user stated them
     decimal: Literal[".", ","] | None = None
+    layout: int = 1  # the revision of the rules that chose the training's files (polyshare.data.layout)
 
 
 class Series(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -15,7 +15,7 @@ from polyshare.api import AssetDocument, ResultDocument, RevokedDocument
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.notebook_tables import table
-from polyshare.domain.scores import METRICS, OVERLAP
+from polyshare.domain.scores import METRICS, OVERLAP, SEEN_ROWS
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.ledger.record import FAILED
@@ -267,7 +267,9 @@ def _scores(document: AssetDocument) -> str:
     values = {metric: measured.get(f"metric_{metric}") for metric in METRICS}
     scores = [f"{metric} {value:.4f}" for metric, value in values.items() if isinstance(value, int | float)]
     detail = f"{', '.join(scores)} on {measured.get('rows')} rows; the platform measured them"
-    if overlap := _sealed(document).get(OVERLAP):
+    if seen := measured.get(SEEN_ROWS):
+        detail += f"; the model was trained on {seen} of the rows"
+    elif overlap := _sealed(document).get(OVERLAP):
         detail += f"; the model was trained on {overlap}"
     return detail
 

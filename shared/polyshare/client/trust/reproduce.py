@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 from polyshare.api import AssetDocument, Repeated
 from polyshare.client.local.job import LocalJob, local_job
+from polyshare.domain.assets import Kind
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, evaluation, outputs
+from polyshare.jobs.channels import TRAINED
 from polyshare.jobs.record import START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
@@ -88,6 +90,8 @@ def _fetch(job: LocalJob, document: AssetDocument) -> str:
     own = known[document.address]
     start = _RECORDED_START
     for role, address in zip(own.roles, own.parents, strict=True):
+        if document.kind == Kind.EVALUATION.label and role.startswith(TRAINED):  # they don't change its files
+            continue
         parent = known.get(address)
         if parent is None or parent.id is None:
             raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: ask its owner to share it")

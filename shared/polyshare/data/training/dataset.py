@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data import layout
+from polyshare.data import layout, repeats
 from polyshare.data.cells.prose import Weights
 from polyshare.data.encoding import Encoding
 from polyshare.data.files import sources
@@ -165,6 +165,7 @@ class Dataset:
             "header": tables.has_header,
             "parameters": self._parameters,
             "decimal": tables.decimal,
+            "layout": layout.REVISION,
         }
         return {"encoding": features.encoding, "target": tables.target.name, "reading": reading}
 
@@ -198,7 +199,7 @@ class Dataset:
             if classes is not None:
                 self._check_labels(split, rows[split], classes)
             own, trained = (fingerprints(rows[name].x, words.get(name)) for name in (split, "train"))
-            if same := int(np.isin(own, trained).sum()):
+            if same := repeats.among(own, trained):
                 self.report.warn(
                     f"{same:,} of {counted(len(own), f'{split} row')} are also training rows: the score may be too high"
                 )

@@ -24,13 +24,17 @@ _MEDIA = (*SUFFIXES["image"], *SUFFIXES["sound"])
 
 def read(folder: Path, predictor: Predictor, request: Request, report: Report) -> Rows:
     """The labelled rows in a folder. Raises Failure or Unreadable."""
-    everything = sources.find(folder / "test" if (folder / "test").is_dir() else folder)
+    everything = files_in(folder)
     rows = _rows(everything, predictor, request, report)
     used = set(rows.files)
     if unused := [one.name for one in everything if one.name not in used]:
         report.add("files", listed(rows.files))
         report.add("unused", listed(unused))
     return rows
+
+
+def files_in(folder: Path) -> list[Source]:
+    return sources.find(folder / "test" if (folder / "test").is_dir() else folder)
 
 
 def _rows(files: Sequence[Source], predictor: Predictor, request: Request, report: Report) -> Rows:

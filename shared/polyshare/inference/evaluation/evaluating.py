@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from polyshare.data.report import Report, Totals, counted
 from polyshare.data.scores import Answers, Previous
-from polyshare.inference.evaluation import dataset, groups, result, targets
+from polyshare.inference.evaluation import dataset, groups, result, seen, targets
 from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure, reported_as
 from polyshare.inference.evaluation.output import Batch, Output
@@ -20,11 +20,15 @@ from polyshare.inference.predictor import Predictor
 from polyshare.inference.session import RunFailed
 
 SCHEMA = "polyshare/evaluation/1"
+SEEN = "seen"
 _MAX_LINE = 1000  # characters; the limit keeps the result below 1 MiB
 
 
-def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
-    """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure."""
+def evaluate(model: Path, data: Path, request: Request, trained: Sequence[Path] = ()) -> dict[str, Any]:
+    """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure.
+
+    With the folders of the datasets that the model was `trained` on, the further key SEEN counts the rows in both.
+    """
     report = Totals()
     findings = Report()  # apart, so that many warnings about single rows can't crowd them out
     with reported_as("model"):
@@ -44,6 +48,9 @@ def evaluate(model: Path, data: Path, request: Request) -> dict[str, Any]:
         details = result.details(comparisons[0], findings)
     else:
         details = {"targets": result.of_each_target(names, answers, findings)}
+
+    if trained:
+        details[SEEN] = seen.count(rows, data, trained, list(predictor.columns), request)
 
     return {
         "schema": SCHEMA,

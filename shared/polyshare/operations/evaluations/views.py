@@ -18,7 +18,17 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.metadata import Metadata, Scalar
-from polyshare.domain.scores import CLASS, OVERLAP, PARTNER_METRICS, POSITIVE, read_inherited, read_scores, rounded
+from polyshare.domain.scores import (
+    CLASS,
+    OVERLAP,
+    PARTNER_METRICS,
+    POSITIVE,
+    RELATED,
+    SEEN_ROWS,
+    read_inherited,
+    read_scores,
+    rounded,
+)
 from polyshare.errors import Invalid
 from polyshare.jobs.channels import TEST, TRANSLATION
 from polyshare.jobs.evaluation import PROBLEM
@@ -118,7 +128,12 @@ def _for_partner(asset: Asset, inputs: _Inputs) -> Evaluation:
 def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
     result, request = result_of(asset), asset.request or {}
     warnings = str(result.get("warnings", "")).splitlines()
-    if overlap := asset.fields.get(OVERLAP):
+    overlap = asset.fields.get(OVERLAP)
+    if seen_rows := result.get(SEEN_ROWS):
+        overlap = asset.fields.get(RELATED, "rows of this dataset")
+        count = f"{seen_rows:,} of the {result['rows']:,} scored rows"
+        warnings.insert(0, f"the model was trained on {overlap}: it has seen {count}, so its scores can be too high")
+    elif overlap:
         warnings.insert(0, f"the model was trained on {overlap}, so its scores can be too high")
     return replace(
         _identity(asset, inputs),

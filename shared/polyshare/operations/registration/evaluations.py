@@ -1,4 +1,7 @@
-"""Requests for evaluations. An evaluation is a job whose inputs are a translation and a dataset."""
+"""Requests for evaluations. An evaluation is a job whose inputs are a translation and a dataset.
+
+The job also gets the datasets of the model's training, to count the scored rows that the model has seen.
+"""
 
 from __future__ import annotations
 
@@ -13,21 +16,22 @@ import sqlalchemy as sa
 from polyshare.api import Evaluate, EvaluationGrant, Registration
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.locks import lock
-from polyshare.catalogue.tables import assets, parents
+from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
 from polyshare.domain.manifest import Manifest
-from polyshare.domain.scores import OVERLAP
+from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
-from polyshare.jobs.channels import TEST, TRANSLATION
+from polyshare.jobs.channels import TEST, TRAINED, TRANSLATION
 from polyshare.operations.access import chosen_translation, note, organisation_of
 from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
 from polyshare.operations.evaluations.parameters import check_parameters
+from polyshare.operations.evaluations.training_data import training_data
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
-from polyshare.operations.rule import PARTNER, models_of, readable
+from polyshare.operations.rule import PARTNER
 from polyshare.translation.translators import GATE
 
 _DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
@@ -43,21 +47,25 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
     with ports.catalogue.reading() as connection:
         translation = _translation(connection, caller, body, now)
         dataset, grant = _dataset(connection, caller, body, now)
-        limits = job_limits.requested(connection, ports.settings, body, [translation.id, dataset.id])
-        request = _request(body, translation, dataset, grant, limits)
+        trained = training_data(connection, caller, translation, dataset, now, compares=grant is None)
+        inputs = {TRANSLATION: translation, TEST: dataset}
+        inputs |= {f"{TRAINED}{number}": one for number, one in enumerate(trained.compared, 1)}
+        limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
+        request = _request(body, inputs, grant, limits)
         pair = assets.c.kind == Kind.EVALUATION, has_input(translation.id), has_input(dataset.id)
         is_shown = requested_by(grant.organisation) if grant else reads_evaluation(caller, now)
         shown = find_assets(connection, sa.select(assets).where(*pair, is_shown, assets.c.record.is_not(None)))
         earlier = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*pair)).scalar_one()
-        overlap = _overlap(connection, caller, translation, dataset, now)
     for other in shown:
         if _answers(other, request):
             return other.id, False
 
     check_published(ports.settings, request["environment"])
     fields: dict[str, Any] = {"environment": request["environment"]}
-    if overlap:
-        fields[OVERLAP] = overlap
+    if trained.other_relation:
+        fields[OVERLAP] = trained.other_relation
+    if trained.compared_relation:
+        fields[RELATED] = trained.compared_relation
     if grant:  # the dataset's organisation stores it, because even the size of its files is not for the partner
         organisation, fields[PARTNER] = dataset.organisation, grant.organisation
     else:
@@ -67,7 +75,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
         Kind.EVALUATION,
         Registration(organisation=organisation),
         Manifest(()),
-        [(translation.id, TRANSLATION), (dataset.id, TEST)],
+        [(one.id, role) for role, one in inputs.items()],
         request,
         job=Action.EVALUATE,
         fields=fields,
@@ -113,7 +121,7 @@ def _dataset(
 
 
 def _request(
-    body: Evaluate, translation: Asset, dataset: Asset, grant: EvaluationGrant | None, limits: Mapping[str, Any]
+    body: Evaluate, inputs: Mapping[str, Asset], grant: EvaluationGrant | None, limits: Mapping[str, Any]
 ) -> dict[str, Any]:
     """The job's request, to which the evaluation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
@@ -122,7 +130,7 @@ def _request(
     return {
         "schema": "polyshare/evaluation-request/1",
         "environment": resolve(GATE),
-        "inputs": {TRANSLATION: commitment_of(translation), TEST: commitment_of(dataset)},
+        "inputs": {role: commitment_of(one) for role, one in inputs.items()},
         "parameters": grant.terms.parameters if grant else body.parameters,
         "by": body.by,
         "least_rows": grant.terms.least_rows if grant else 1,
@@ -137,23 +145,6 @@ def _answers(earlier: Asset, request: Mapping[str, Any]) -> bool:
     if earlier.state == State.FAILED or earlier.erased or earlier.revoked:
         return False
     return all((earlier.request or {}).get(name) == request[name] for name in _DECISIVE)
-
-
-def _overlap(connection: sa.Connection, caller: Caller, translation: Asset, dataset: Asset, now: float) -> str:
-    """How the dataset is related to those from which the model was made; empty if it isn't."""
-    model = models_of(connection, [translation])[translation.id]
-    above = sa.select(parents.c.parent).where(parents.c.asset == model.id).cte(recursive=True)
-    above = above.union(sa.select(parents.c.parent).where(parents.c.asset == above.c.parent))
-    query = sa.select(assets).where(assets.c.id.in_(above.select()), assets.c.kind == Kind.DATASET)
-    sources = find_assets(connection, query)
-    if any(one.id == dataset.id for one in sources):
-        return "this dataset"
-    # Comparing a hidden source's content would confirm guesses about it.
-    if connection.execute(query.where(assets.c.content_root == dataset.content_root, readable(caller, now))).first():
-        return "a copy of this dataset"
-    if dataset.name and any((one.organisation, one.name) == (dataset.organisation, dataset.name) for one in sources):
-        return "another version of this dataset"
-    return ""
 
 
 def _use_grant(caller: Caller, dataset: Asset, grant: EvaluationGrant, now: float, connection: sa.Connection) -> None:

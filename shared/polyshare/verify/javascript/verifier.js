@@ -199,7 +199,7 @@ function scores(document) {
   const found = METRICS.filter((metric) => typeof measured[`metric_${metric}`] === 'number')
   const listed = found.map((metric) => `${metric} ${measured[`metric_${metric}`].toFixed(4)}`).join(', ')
   const detail = `${listed} on ${measured.rows} rows; the platform measured them`
-  const overlap = sealedValues(document).trained_on
+  const overlap = measured.seen_rows ? `${measured.seen_rows} of the rows` : sealedValues(document).trained_on
   return overlap ? `${detail}; the model was trained on ${overlap}` : detail
 }
 

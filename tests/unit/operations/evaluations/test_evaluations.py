@@ -58,21 +58,6 @@ def test_only_the_folder_test_is_scored(world):
     assert (found.rows, found.scores["accuracy"].value) == (100, 1)
 
 
-def test_it_warns_of_the_training_data_its_copies_and_its_versions(world):
-    trained_on = add_rows(world)
-    model = add_model(world, trained_on=[trained_on.id])
-    datasets = trained_on, add_rows(world, name="copy"), add_rows(world, rows=ROWS[9:])
-    found = [evaluate(world, model, one) for one in (*datasets, add_rows(world, rows=ROWS[5:], name="april"))]
-    kinds = ["this dataset", "a copy of this dataset", "another version of this dataset", None]
-    assert [one.trained_on for one in found] == kinds
-    assert [len(one.warnings) for one in found] == [1, 1, 1, 0]
-
-
-def test_a_copy_does_not_confirm_a_guess_about_hidden_training_data(world):
-    model = add_model(world, CAROL, trained_on=[add_rows(world, CAROL).id], visibility="public")
-    assert evaluate(world, model, add_rows(world)).trained_on is None
-
-
 def test_a_datasets_owner_can_erase_its_evaluations_and_erased_models_leave_the_ranking(world):
     dataset, model = add_rows(world, visibility="public"), add_model(world)
     foreign, own = evaluate(world, add_model(world, CAROL), dataset, CAROL), evaluate(world, model, dataset)

@@ -1,0 +1,93 @@
+"""An evaluation warns of the scored rows that the model's training has seen, and only of those."""
+
+import pytest
+
+from tests.support.parcels import HEADER, from_german_excel, parcels, parquet, text
+from tests.support.scored_models import ROWS, add_model, add_rows, evaluate, translation
+from tests.support.world import CAROL, World
+
+NEW = parcels(60, 9)
+
+
+@pytest.fixture
+def world():
+    return World()
+
+
+def dataset_of(world, files, **more):
+    return world.dataset(
+        {name: data.encode() if isinstance(data, str) else data for name, data in files.items()}, **more
+    )
+
+
+def warning_of(evaluation):
+    return next((line for line in evaluation.warnings if "trained on" in line), None)
+
+
+def test_training_data_its_copies_and_its_versions_are_named(world):
+    trained_on = add_rows(world)
+    model = add_model(world, trained_on=[trained_on.id])
+    datasets = trained_on, add_rows(world, name="copy"), add_rows(world, rows=ROWS[9:]), add_rows(world, rows=NEW)
+    found = [evaluate(world, model, one).trained_on for one in datasets]
+    assert found == ["this dataset", "a copy of this dataset", "another version of this dataset", None]
+
+
+FORMS = {
+    "the same format": {"a.csv": text(ROWS[100:] + NEW)},
+    "another order": {"a.csv": text([row[::-1] for row in NEW + ROWS[:99:-1]], HEADER[::-1])},
+    "new row numbers": {"a.csv": text([[at, *row] for at, row in enumerate(ROWS[100:] + NEW)], ["id", *HEADER])},
+    "Parquet": {"a.parquet": parquet(ROWS[100:] + NEW)},
+    "German": {"a.csv": from_german_excel(ROWS[100:] + NEW)},
+    "no header": {"a.csv": text(ROWS[100:] + NEW, None)},
+    "the folder test": {"train/a.csv": text(NEW), "test/a.csv": text(ROWS[100:]), "test/b.csv": text(NEW)},
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_training_rows_are_counted_in_any_form(form, world):
+    model = add_model(world, trained_on=[add_rows(world).id])
+    found = evaluate(world, model, dataset_of(world, FORMS[form]))
+    assert found.trained_on == "rows of this dataset"
+    assert "it has seen 50 of the 110 scored rows" in warning_of(found)
+
+
+@pytest.mark.parametrize("names", [("train/a.csv", "test/a.csv"), ("train.csv", "test.csv"), ("a.csv", "val/a.csv")])
+def test_held_out_rows_of_the_training_dataset_get_no_warning(names, world):
+    dataset = dataset_of(world, dict(zip(names, (text(ROWS), text(NEW)), strict=True)))
+    found = evaluate(world, add_model(world, trained_on=[dataset.id]), dataset)
+    assert (found.rows, found.trained_on, warning_of(found)) == (60, None, None)
+
+
+@pytest.mark.parametrize(("layout", "expected"), [({}, "this dataset"), ({"layout": 2}, None)])
+def test_file_counts_as_the_models_own_trainer_used_it(layout, expected, world):
+    """The trainers of 0.4.0 learnt from datatest.txt."""
+    dataset = dataset_of(world, {"datatraining.txt": text(ROWS), "datatest.txt": text(NEW)})
+    model = add_model(world, files=translation(reading={"columns": HEADER, **layout}), trained_on=[dataset.id])
+    assert evaluate(world, model, dataset).trained_on == expected
+
+
+def test_evaluation_does_not_count_for_the_training_dataset(world):
+    trained_on = add_rows(world)
+    evaluate(world, add_model(world, trained_on=[trained_on.id]), add_rows(world, rows=NEW, name="april"))
+    assert world.get("evaluate", f"/{trained_on.id}/leaderboard").rankings == []
+
+
+def test_rows_of_hidden_training_data_are_not_compared(world):
+    model = add_model(world, CAROL, trained_on=[add_rows(world, CAROL).id], visibility="public")
+    assert evaluate(world, model, add_rows(world)).trained_on is None
+
+
+def test_version_of_erased_training_data_is_named_without_a_count(world):
+    trained_on = add_rows(world)
+    model = add_model(world, trained_on=[trained_on.id])
+    later = add_rows(world, rows=NEW)
+    world.govern("erase", trained_on.id, {"confirm": trained_on.id})
+    world.settle()
+    expected = "the model was trained on another version of this dataset, so its scores can be too high"
+    assert warning_of(evaluate(world, model, later)) == expected
+
+
+def test_own_code_is_assumed_to_have_read_its_files_as_the_evaluation_does(world):
+    dataset = dataset_of(world, {"a.csv": text(ROWS, delimiter="~")})
+    model = add_model(world, trained_on=[dataset.id])
+    assert evaluate(world, model, dataset, parameters={"separator": "~"}).trained_on == "this dataset"
