@@ -62,8 +62,11 @@ def _of_booster(numbers, signature):
 def _catboost(file, signature, x):
     import catboost
 
-    kind = "Probability" if signature["classes"] else "RawFormulaVal"
-    return {"numbers": catboost.CatBoost().load_model(str(file)).predict(x, prediction_type=kind)}
+    model = catboost.CatBoost().load_model(str(file))
+    if not signature["classes"]:
+        return {"numbers": model.predict(x)}
+    labels = np.array(model.predict(x, prediction_type="Class").ravel().tolist())
+    return {"label": labels, "numbers": model.predict(x, prediction_type="Probability")}
 
 
 def _pytorch(file, signature, x):

@@ -78,6 +78,12 @@ def test_table_too_small_for_a_split_has_tied_classes(trainer, estimator, counts
     assert outcome([noise(0, len(labels))], labels, trainer=trainer, estimator=estimator) == AGREES
 
 
+@exhaustive
+def test_catboost_with_classes_that_it_cannot_tell_apart(outcome) -> None:
+    labels = np.random.default_rng(0).permutation(np.repeat(list("abcde"), [7, 9, 11, 13, 3]))
+    assert outcome([labels == "e"], labels, trainer="boosting", estimator="catboost", n_estimators=15) == AGREES
+
+
 def test_tied_votes_of_a_forest(outcome) -> None:
     columns, fresh = [noise(1, 600), noise(2, 600)], [noise(3, 600), noise(4, 600)]
     assert outcome(columns, noise(5, 600) > 0, fresh=fresh, estimator="random_forest", n_estimators=10) == AGREES

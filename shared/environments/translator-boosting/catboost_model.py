@@ -8,16 +8,19 @@ from pathlib import Path
 from typing import Any
 
 import catboost
+import class_labels
 import numpy as np
 import onnx
-from builder import ML
+import tree_nodes
+from builder import Builder
 from forest import Converted, outputs_of, ranges
 from harness import Unsupported
-from onnx import helper, numpy_helper
+from onnx import helper
 
 NAME, VERSION = "CatBoost", catboost.__version__
 CONVERTER = ("catboost", VERSION)
 
+_EVEN = 0.5  # the default threshold of probabilities
 _EXPONENTS = ("Poisson", "Tweedie")  # losses with the exponential of the sum as answer
 _SEVERAL = (
     "MultiLogloss",
@@ -71,11 +74,13 @@ def _graph(model: catboost.CatBoost, opset: int) -> onnx.ModelProto:
     trees = _exported_trees(model)
     trees.input[0] = "features"
     inputs = [helper.make_tensor_value_info("features", onnx.TensorProto.FLOAT, [None, len(model.feature_names_)])]
+    build = Builder("float64", opset)  # the type of CatBoost's sums
     if classes:
         trees.output[:] = ["unused", "probabilities"]
         if loss == "MultiClassOneVsAll":
             next(one for one in trees.attribute if one.name == "post_transform").s = b"LOGISTIC"
-        nodes, constants = _label_nodes(len(classes)), _label_constants(model, classes)
+        build.nodes.append(trees)
+        build.node("Identity", _label(build, model, trees, classes), called="label")
         label_type = onnx.TensorProto.STRING if isinstance(classes[0], str) else onnx.TensorProto.INT64
         results = [
             helper.make_tensor_value_info("label", label_type, [None]),
@@ -83,12 +88,10 @@ def _graph(model: catboost.CatBoost, opset: int) -> onnx.ModelProto:
         ]
     else:
         trees.output[0] = "sums"
-        link = "Exp" if loss in _EXPONENTS else "Identity"
-        nodes, constants = [helper.make_node(link, ["sums"], ["prediction"])], []
+        build.nodes.append(trees)
+        build.node("Exp" if loss in _EXPONENTS else "Identity", "sums", called="prediction")
         results = [helper.make_tensor_value_info("prediction", onnx.TensorProto.FLOAT, [None, 1])]
-    graph = helper.make_graph([trees, *nodes], "catboost", inputs, results, constants)
-    opsets = [helper.make_opsetid("", opset), helper.make_opsetid("ai.onnx.ml", ML)]
-    return helper.make_model(graph, opset_imports=opsets, ir_version=8)
+    return build.model(inputs, results)
 
 
 def _check_features(model: catboost.CatBoost) -> None:
@@ -124,26 +127,45 @@ def _exported_trees(model: catboost.CatBoost) -> onnx.NodeProto:
     return nodes[0]
 
 
-def _label_constants(model: catboost.CatBoost, classes: list[Any]) -> list[onnx.TensorProto]:
-    known = np.array(classes, dtype=object if isinstance(classes[0], str) else np.int64)
-    limit = 0.0
-    if len(classes) == 2:
-        limit = float(getattr(model, "get_probability_threshold", lambda: 0.5)())
+def _label(build: Builder, model: catboost.CatBoost, exported: onnx.NodeProto, classes: list[Any]) -> str:
+    """The label, from exact sums if ties can be common, and otherwise from the `probabilities` in float32."""
+    sums = _exact_sums(build, model, exported)
+    if len(classes) > 2:
+        return class_labels.largest(build, sums or "probabilities", classes)
+    limit = float(getattr(model, "get_probability_threshold", lambda: _EVEN)())
+    has_one_logit = len(model.get_leaf_values()) == sum(model.get_tree_leaf_counts())
+    if sums and has_one_logit and limit == _EVEN:
+        return class_labels.second_if(build, build.node("Greater", sums, build.number(0)), classes)
+    second = build.node("Gather", "probabilities", build.constant(np.array([1])), axis=1)
+    return class_labels.second_if(build, build.node("Greater", second, build.constant(np.float32(limit))), classes)
+
+
+def _exact_sums(build: Builder, model: catboost.CatBoost, exported: onnx.NodeProto) -> str:
+    """The raw scores of a small model in float64; empty for a large model. The export has only float32."""
+    counts = model.get_tree_leaf_counts()
+    values = model.get_leaf_values().reshape(sum(counts), -1)
+    width, trees = values.shape[1], _trees(exported)
+    if not tree_nodes.needs_exact_sums(trees, width):
+        return ""
+    ensemble = tree_nodes.Ensemble(trees, "features", "float32", "BRANCH_GT")
+    sums = tree_nodes.exact_sums(build, ensemble, np.split(values, np.cumsum(counts)[:-1].astype(int)), width)
+    scale, bias = model.get_scale_and_bias()
+    return build.node("Add", build.node("Mul", sums, build.number(scale)), build.number(bias))
+
+
+def _trees(exported: onnx.NodeProto) -> list[tree_nodes.Tree]:
+    """The comparisons of the exported trees. Their leaves have the order of `get_leaf_values`."""
+    named = {one.name: np.array(helper.get_attribute_value(one)) for one in exported.attribute}
+    is_leaf = named["nodes_modes"] == b"LEAF"
+    starts = np.flatnonzero(np.diff(named["nodes_treeids"])) + 1
     return [
-        numpy_helper.from_array(known, "classes"),
-        numpy_helper.from_array(np.array(1), "second"),
-        numpy_helper.from_array(np.float32(limit), "limit"),
+        tree_nodes.Tree(
+            feature=np.where(is_leaf[nodes], -1, named["nodes_featureids"][nodes]),
+            equal=np.zeros(len(nodes), dtype=bool),
+            value=named["nodes_values"][nodes],
+            true=named["nodes_truenodeids"][nodes],
+            false=named["nodes_falsenodeids"][nodes],
+            missing=named["nodes_missing_value_tracks_true"][nodes].astype(bool),
+        )
+        for nodes in np.split(np.arange(len(is_leaf)), starts)
     ]
-
-
-def _label_nodes(class_count: int) -> list[onnx.NodeProto]:
-    """Nodes that compute `label` from `probabilities` and the constants of `_label_constants`."""
-    if class_count == 2:  # ONNX Runtime answers 0 and 1 for other integers
-        choice = [
-            helper.make_node("Gather", ["probabilities", "second"], ["score"], axis=1),
-            helper.make_node("Greater", ["score", "limit"], ["above"]),
-            helper.make_node("Cast", ["above"], ["index"], to=onnx.TensorProto.INT64),
-        ]
-    else:
-        choice = [helper.make_node("ArgMax", ["probabilities"], ["index"], axis=1, keepdims=0)]
-    return [*choice, helper.make_node("Gather", ["classes", "index"], ["label"])]

@@ -47,7 +47,7 @@ class Weights:
 
 @dataclass(frozen=True)
 class Ensemble:
-    """Trees that compare the graph's value `rows`, which has this `dtype`, by BRANCH_LT or BRANCH_LEQ."""
+    """Trees that compare the graph's value `rows`, which has this `dtype`, by an `order` such as BRANCH_LT."""
 
     trees: Sequence[Tree]
     rows: str
