@@ -38,7 +38,8 @@ def count(rows: Rows, data: Path, datasets: Sequence[Path], inputs: Sequence[str
         return _in_same_files(scored, trained, len(rows))
 
     columns = [*inputs, *(labels.name for labels in rows.labels)] if inputs else []
-    order = {"dates": one["order"] for one in request.rules.get("encoding") or [] if one.get("order")}
+    orders = [one["order"] for one in request.rules.get("encoding") or [] if one.get("order")]
+    order = {"dates": orders[0]} if orders else {}
     as_scored = Options.of({**order, **rows.inherited, **request.reading})
     as_trained = Options.of({**order, **reading.get("parameters", {})}) if reading else as_scored
     known = [_fingerprints(source, as_trained, columns) for source in trained if _is_table(source)]
@@ -77,8 +78,11 @@ def _in_same_files(scored: Sequence[Source], trained: Sequence[Source], rows: in
 
 
 def _digest(source: Source) -> bytes:
-    with source.open() as file:
-        return hashlib.file_digest(file, "sha256").digest()
+    digest = hashlib.sha256()
+    with suppress(Unreadable):
+        for chunk in source.chunks():
+            digest.update(chunk)
+    return digest.digest()
 
 
 def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> np.ndarray:

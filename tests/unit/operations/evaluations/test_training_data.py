@@ -1,5 +1,8 @@
 """An evaluation warns of the scored rows that the model's training has seen, and only of those."""
 
+import io
+
+import numpy as np
 import pytest
 
 from tests.support.parcels import HEADER, from_german_excel, parcels, parquet, text
@@ -91,3 +94,15 @@ def test_own_code_is_assumed_to_have_read_its_files_as_the_evaluation_does(world
     dataset = dataset_of(world, {"a.csv": text(ROWS, delimiter="~")})
     model = add_model(world, trained_on=[dataset.id])
     assert evaluate(world, model, dataset, parameters={"separator": "~"}).trained_on == "this dataset"
+
+
+def test_arrays_are_compared_as_whole_files(world):
+    def arrays(seed):
+        file = io.BytesIO()
+        np.savez(file, X=np.random.default_rng(seed).random((20, 8)), y=["yes", "no"] * 10)
+        return file.getvalue()
+
+    learnt, new = arrays(0), arrays(1)
+    model = add_model(world, trained_on=[dataset_of(world, {"a.npz": learnt}).id])
+    assert "20 of the 40" in warning_of(evaluate(world, model, dataset_of(world, {"b.npz": learnt, "c.npz": new})))
+    assert warning_of(evaluate(world, model, dataset_of(world, {"c.npz": new}))) is None
