@@ -20,6 +20,7 @@ from polyshare.data.report import Report, counted, listed
 from polyshare.data.scores import Answers, ClassScores, Finds, Previous
 from polyshare.data.training.folds import Fold, with_every_class
 from polyshare.data.training.rows import Encoded, Rows
+from polyshare.data.training.series import group_columns
 
 _TITLES = {"accuracy": "accuracy", "balanced_accuracy": "balanced accuracy", "r2": "R²", "rmse": "RMSE"}
 _OF_CLASSES = {"roc_auc": "ROC AUC", "average_precision": "average precision"}
@@ -212,8 +213,8 @@ def _report_previous(split: str, answers: Answers, rows: Encoded) -> None:
         return
     found = repeated.metrics()
     shown = [f"{title} {_rounded(name, found[f'{name}_baseline'])}" for name, title in _TITLES.items() if name in found]
-    group = rows.rules.get("series", {}).get("group")
-    value = f"the previous value of the same {group!r}" if group else "the previous value"
+    group = " and ".join(map(repr, group_columns(rows.rules.get("series", {}))))
+    value = f"the previous value of the same {group}" if group else "the previous value"
     count = counted(len(repeated.true), f"{split} row")
     rows.report.add("score", f"repeating {value} gets {', '.join(shown)} on {count}")
     if answers.beats_baseline() and answers.loses_to_previous():

@@ -122,7 +122,7 @@ class Series(msgspec.Struct, frozen=True, omit_defaults=True):
     """The columns that order the rows in time. An evaluation compares the model with the previous value."""
 
     time: str
-    group: str | None = None  # each of its values has a series of its own
+    group: str | list[str] | None = None  # each value, or each combination of values, has a series of its own
     order: Literal["dmy", "mdy", "ymd"] | None = None  # of the dates in the training data
 
 

@@ -1,6 +1,7 @@
 """A training that is split by time records its series, and knows the row before each row."""
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from tests.support.measurements import csv, drift, ordinary, two_sites
@@ -36,3 +37,10 @@ def test_rows_in_order_have_a_previous_row_but_no_recorded_time(tmp_path):
 def test_random_split_has_no_series(tmp_path):
     found, _ = read(tmp_path, csv(drift()), split="random")
     assert ("series" in found.rules, found.previous) == (False, {})
+
+
+def test_two_columns_together_can_tell_the_series(tmp_path):
+    logs = [drift(100, seed).assign(ward="AB"[seed // 2], bed=["free", "used"][seed % 2]) for seed in range(4)]
+    found, _ = read(tmp_path, csv(pd.concat(logs).sort_values("at", kind="stable")), target="y")
+    assert found.rules["series"]["group"] == ["ward", "bed"]
+    assert found.previous["train"].tolist() == [-1] * 4 + list(range(396))

@@ -109,3 +109,10 @@ def test_predictions_have_the_names_of_the_targets_and_ignore_their_columns(tmp_
     answers = Predictor(echo_model(tmp_path / "model.onnx", **PAIR), TWO).predict_file("a.csv", BOTH.encode())
     assert answers.records()[0] == {"X_out": {"heat": 1, "flow": 10}}
     assert list(answers.columns()) == ["X_out_heat", "X_out_flow"]
+
+
+def test_series_can_have_two_columns(run):
+    rows = [f"{at},{ward},{bed},0,{at + 10 * ward + 100 * bed}" for at in range(9) for ward in (1, 2) for bed in (1, 2)]
+    rules = {"series": {"time": "at", "group": ["ward", "bed"]}}
+    found = run("\n".join(["at,ward,bed,x,y", *rows]), NUMBER, rules, target="y")
+    assert mae(found, "previous") == 1

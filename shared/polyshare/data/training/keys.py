@@ -40,6 +40,22 @@ def groups_of(tables: Sequence[Table], name: str, options: Options, rows: np.nda
     return np.asarray(groups)
 
 
+def joint_groups_of(tables: Sequence[Table], names: Sequence[str], options: Options) -> np.ndarray | None:
+    """A group for each combination of these columns' values; None without columns."""
+    if not names:
+        return None
+    return combined([groups_of(tables, name, options) for name in names])
+
+
+def combined(columns: Sequence[np.ndarray]) -> np.ndarray:
+    """For each row, a number from 0 that is the same for rows with the same values."""
+    found = np.zeros(len(columns[0]), np.int64)
+    for values in columns:
+        different, positions = np.unique(values, return_inverse=True)
+        found = np.unique(found * len(different) + positions, return_inverse=True)[1]
+    return found
+
+
 def times_of(tables: Sequence[Table], name: str, options: Options, order: str | None = None) -> np.ndarray:
     """The dates, times of day or numbers of a column, with NaN for gaps. Raises Unreadable."""
     tables = [_only(table, name) for table in tables]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import Any
 
 import numpy as np
 
@@ -14,7 +15,7 @@ from polyshare.data.previous import NONE, previous_rows
 from polyshare.data.report import Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import groups, keys
-from polyshare.data.training.folds import Key, Split
+from polyshare.data.training.folds import Split
 
 _SAMPLED_TIMES, _SAMPLED_ROWS = 20, 5000  # that show whether a column tells apart the rows of one time
 _MAX_COLUMNS, _MAX_CANDIDATES = 200, 5  # that are examined as groups
@@ -26,7 +27,7 @@ class Series:
     """`previous` has the position of the row before each row, by split. `recorded` is the field of signature.json."""
 
     previous: dict[str, np.ndarray] = field(default_factory=dict)
-    recorded: dict[str, str] = field(default_factory=dict)
+    recorded: dict[str, Any] = field(default_factory=dict)
 
 
 def of_positions(split: Split) -> Series:
@@ -42,49 +43,72 @@ def of_tables(
         return of_positions(split)
     time = split.time.column
     order = next((one["order"] for one in used if one["column"] == time and "order" in one), None)
-    group = split.groups
-    if group is None:
+    if split.groups and split.groups.column:
+        group = [split.groups.column]
+    else:
         names = [name for name in tables["train"][0].columns if name not in (time, target)]
         group = _best_group(tables["train"], names, split.time.values, y, options)
-    previous = {"train": previous_rows(split.time.values, group.values if group else None)}
-    column = group.column if group else None
+    previous = {"train": previous_rows(split.time.values, keys.joint_groups_of(tables["train"], group, options))}
     for name in tables.keys() - {"train"}:
         with suppress(Unreadable):  # validation and test files need not have the columns
-            own = keys.groups_of(tables[name], column, options) if column else None
-            previous[name] = previous_rows(keys.times_of(tables[name], time, options, order), own)
-    recorded = {"time": time, "group": column, "order": order}
+            times = keys.times_of(tables[name], time, options, order)
+            previous[name] = previous_rows(times, keys.joint_groups_of(tables[name], group, options))
+    recorded = {"time": time, "group": group[0] if len(group) == 1 else group, "order": order}
     return Series(previous, {name: value for name, value in recorded.items() if value})
+
+
+def group_columns(recorded: Mapping[str, Any]) -> list[str]:
+    """The columns whose values identify a series, from the field of signature.json."""
+    group = recorded.get("group") or []
+    return [group] if isinstance(group, str) else list(group)
 
 
 def _best_group(
     tables: Sequence[Table], names: Sequence[str], times: np.ndarray, y: np.ndarray, options: Options
-) -> Key | None:
-    """The column within whose groups the previous target predicts best, if that is better than without groups.
+) -> list[str]:
+    """The columns within whose groups the previous target predicts best; none if it does so without groups.
 
     A split by time alone ignores groups, but a table can still have a series for each machine.
     """
     named = groups.find_named(tables, names, options)
-    candidates = [*named.confirmed, *named.doubtful, *_simultaneous(tables, names, times, options)]
-    long_enough = [one for one in candidates if _MIN_LENGTH * len(np.unique(one.values)) <= len(y)]
-    if not long_enough:
-        return None
-    return min([None, *long_enough], key=lambda one: _error(y, previous_rows(times, one.values if one else None)))
+    candidates = [[one.column] for one in (*named.confirmed, *named.doubtful) if one.column]
+    best: list[str] = []
+    least_error = _error(y, previous_rows(times))
+    for columns in candidates + _simultaneous(tables, names, times, options):
+        numbered = keys.joint_groups_of(tables, columns, options)
+        if numbered is not None and _are_long(numbered):
+            error = _error(y, previous_rows(times, numbered))
+            if error < least_error:
+                best, least_error = columns, error
+    return best
 
 
-def _simultaneous(tables: Sequence[Table], names: Sequence[str], times: np.ndarray, options: Options) -> list[Key]:
-    """The columns whose values tell apart the rows of one time, and come again at other times."""
+def _simultaneous(
+    tables: Sequence[Table], names: Sequence[str], times: np.ndarray, options: Options
+) -> list[list[str]]:
+    """Columns that tell apart the rows of one time, alone or else together, and whose values come again later."""
     earliest = np.unique(times)[:_SAMPLED_TIMES]
     rows = np.flatnonzero(np.isin(times, earliest))
     rows = rows[np.argsort(times[rows], kind="stable")][:_SAMPLED_ROWS]
     if len(rows) <= len(earliest):
         return []
-    found = []
-    for name in names[:_MAX_COLUMNS]:
-        sampled = keys.groups_of(tables, name, options, rows)
-        tells_apart = len(np.unique(np.column_stack([times[rows], sampled]), axis=0)) == len(rows)
-        if tells_apart and _MIN_LENGTH * len(np.unique(sampled)) <= len(rows):
-            found.append(name)
-    return [Key(keys.groups_of(tables, name, options), name) for name in found[:_MAX_CANDIDATES]]
+    sampled = {name: keys.groups_of(tables, name, options, rows) for name in names[:_MAX_COLUMNS]}
+    repeating = [name for name in sampled if _are_long(sampled[name]) and sampled[name].any()]
+
+    def count_with_time(columns: Sequence[str]) -> int:
+        return int(keys.combined([times[rows], *(sampled[name] for name in columns)]).max()) + 1
+
+    if alone := [[name] for name in repeating if count_with_time([name]) == len(rows)]:
+        return alone[:_MAX_CANDIDATES]
+    together: list[str] = []
+    for name in sorted(repeating, key=lambda name: sampled[name].max()):  # measurements have the most values
+        if count_with_time([*together, name]) > count_with_time(together):
+            together.append(name)
+    return [together] if count_with_time(together) == len(rows) else []
+
+
+def _are_long(numbered: np.ndarray) -> bool:
+    return _MIN_LENGTH * len(np.unique(numbered)) <= len(numbered)
 
 
 def _error(y: np.ndarray, previous: np.ndarray) -> float:

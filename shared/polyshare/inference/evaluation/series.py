@@ -12,6 +12,7 @@ from polyshare.data.previous import previous_rows
 from polyshare.data.report import Report, Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import keys
+from polyshare.data.training.series import group_columns
 from polyshare.inference.evaluation.request import Request
 
 
@@ -20,7 +21,7 @@ class Series:
     """The columns of the time and of the group, from the request or else from the training."""
 
     time: str | None
-    group: str | None
+    group: list[str]
     order: str | None  # of day and month in the training data
     stated: tuple[str, ...]  # the columns that the request names, and that the data must therefore have
 
@@ -29,11 +30,12 @@ class Series:
         recorded = request.rules.get("series") or {}
         time, group = request.parameters.get("time"), request.parameters.get("group")
         stated = tuple(name for name in (time, group) if name)
-        return cls(time or recorded.get("time"), group or recorded.get("group"), recorded.get("order"), stated)
+        group_names = [group] if group else group_columns(recorded)
+        return cls(time or recorded.get("time"), group_names, recorded.get("order"), stated)
 
     @property
     def columns(self) -> list[str]:
-        return [name for name in (self.time, self.group) if name]
+        return [name for name in (self.time, *self.group) if name]
 
     def previous_rows(
         self, columns: Mapping[str, Sequence[Table]], is_scored: np.ndarray, options: Options, report: Report
@@ -56,9 +58,9 @@ class Series:
             report.notice(f"the model is not compared with the previous value: {error} (--param time=COLUMN)")
             return None
         groups, within = None, ""
-        if self.group is not None and self.group in columns:
-            groups = keys.groups_of(columns[self.group], self.group, options)[is_scored]
-            within = f", with the same {self.group!r}"
+        if present := [name for name in self.group if name in columns]:
+            groups = keys.combined([keys.groups_of(columns[name], name, options) for name in present])[is_scored]
+            within = f", with the same {' and '.join(map(repr, present))}"
         report.notice(f"the previous value is the label of the row before, by {self.time!r}{within}")
         return previous_rows(times[is_scored], groups)
 
