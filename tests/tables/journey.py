@@ -19,6 +19,7 @@ _ORACLE = Path(__file__).with_name("native_answers.py")
 CAUSES = {
     "no usable column": r"no column of .* can be used as a feature; left out: column",
     "only constant columns": r"every feature has the same value in all rows",
+    "a number too large": r"(column .*|the target) has a number of the size",
     "one class": r"all rows have the same label",
 }
 

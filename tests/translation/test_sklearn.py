@@ -153,7 +153,7 @@ def test_certificate_says_what_a_file_of_xgboost_means(name, limit, trained, tmp
 def test_stricter_tolerance_rejects_the_translation(trained, tmp_path) -> None:
     options = Options.from_json({"tolerances": {"float32": {"absolute": 0.0, "relative": 0.0}}})
     with pytest.raises(TranslationFailed, match="outside the tolerance"):
-        Workshop(tmp_path / "w").translate(trained("svc"), options)
+        Workshop(tmp_path / "w").translate(trained("hist_gradient_boosting_regressor"), options)
 
 
 _SAVED_AS = """

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 ROWS = 120
 AGREES = Outcome("agrees")
-exhaustive = pytest.mark.exhaustive  # CI installs no other trainer than uv:sklearn
+exhaustive = pytest.mark.exhaustive  # CI installs no other trainer than uv:sklearn, and is short of time
 
 
 def noise(seed, rows=ROWS):
@@ -118,11 +118,19 @@ def test_constant_table_is_refused_before_the_training(trainer, estimator, outco
     assert outcome([np.ones(ROWS)], STATE, trainer=trainer, estimator=estimator) == refused
 
 
+@pytest.mark.parametrize(("estimator", "size"), [("random_forest", 1e39), ("gaussian_nb", 1e300)])
+def test_number_beyond_the_arithmetic_is_refused_before_the_training(estimator, size, outcome, tmp_path) -> None:
+    columns = [CELSIUS, np.where(CELSIUS > 28, size, CELSIUS)]
+    assert outcome(columns, STATE, estimator=estimator) == Outcome("refused", "a number too large")
+    assert (tmp_path / "output/failure").read_text().startswith("column 'c1' has a number")
+
+
 @exhaustive
 def test_network_of_a_tiny_target(outcome) -> None:
     assert outcome([CELSIUS], CELSIUS * 1e-10, trainer="torch", max_iter=3) == AGREES
 
 
+@exhaustive
 def test_network_in_float64_that_scales_by_one_number(residents, tmp_path) -> None:
     model = tmp_path / "model"
     model.mkdir()

@@ -114,6 +114,8 @@ def train() -> None:
         name = name.removesuffix("_regressor") + "_regressor"
     package = make_model(name, dict(parameters))[1]
     rows = data.encode(dataset, classifies=classifies, fill=False)
+    if package == "xgboost":
+        data.check_magnitude(name, rows, data.LARGEST_FLOAT32)
     if package == "catboost":
         data.check_variation(name, rows.train.x.astype(np.float32))
     classes = np.unique(rows.train.y) if classifies else None

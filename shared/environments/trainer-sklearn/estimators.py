@@ -44,16 +44,19 @@ class Estimator:
     scaled: bool = False
     max_iter: int | None = None  # if scikit-learn's default is too few
     sparse: bool = False  # whether it is linear, and is trained on a sparse X if there are words
+    largest: float = data.LARGEST_SQUARED  # of the numbers that it takes unscaled
+
+
+def _trees(name: str, largest: float = data.LARGEST_FLOAT32) -> Estimator:
+    return Estimator(f"{name}Classifier", f"{name}Regressor", largest=largest)
 
 
 _BY_TARGET = {
-    "random_forest": Estimator("ensemble.RandomForestClassifier", "ensemble.RandomForestRegressor"),
-    "extra_trees": Estimator("ensemble.ExtraTreesClassifier", "ensemble.ExtraTreesRegressor"),
-    "hist_gradient_boosting": Estimator(
-        "ensemble.HistGradientBoostingClassifier", "ensemble.HistGradientBoostingRegressor"
-    ),
-    "gradient_boosting": Estimator("ensemble.GradientBoostingClassifier", "ensemble.GradientBoostingRegressor"),
-    "decision_tree": Estimator("tree.DecisionTreeClassifier", "tree.DecisionTreeRegressor"),
+    "random_forest": _trees("ensemble.RandomForest"),
+    "extra_trees": _trees("ensemble.ExtraTrees"),
+    "hist_gradient_boosting": _trees("ensemble.HistGradientBoosting", largest=np.inf),
+    "gradient_boosting": _trees("ensemble.GradientBoosting"),
+    "decision_tree": _trees("tree.DecisionTree"),
     "mlp": Estimator("neural_network.MLPClassifier", "neural_network.MLPRegressor", scaled=True, max_iter=500),
     "k_neighbors": Estimator("neighbors.KNeighborsClassifier", "neighbors.KNeighborsRegressor", scaled=True),
 }
@@ -89,6 +92,7 @@ def train() -> None:
     dataset.check_model(name, classifies=classifies)
     fill = not get_tags(estimator).input_tags.allow_nan
     rows = data.encode(dataset, classifies=classifies, fill=fill, sparse=chosen.sparse)
+    data.check_magnitude(name, rows, data.LARGEST_SQUARED if scale else chosen.largest)
     if name == "gaussian_nb":
         data.check_variation(name, rows.train.x)
     words = rows.word_places

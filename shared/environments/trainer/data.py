@@ -23,6 +23,8 @@ from polyshare.data.training.rows import Encoded
 
 ROOT = Path("/opt/ml")
 BASE = ROOT / "input/data/base"
+LARGEST_FLOAT32 = float(np.finfo(np.float32).max)
+LARGEST_SQUARED = 1e154  # a larger number has no square in float64
 
 
 class Refused(Exception):
@@ -105,6 +107,23 @@ def check_variation(estimator: str, x: np.ndarray) -> None:
     is_same = (x == x[0]) | (np.isnan(x) & np.isnan(x[0]))
     if is_same.all():
         raise Refused(f"every feature has the same value in all rows, so {estimator} can't learn: add other columns")
+
+
+def check_magnitude(estimator: str, rows: Encoded, largest: float) -> None:
+    """Raises Refused naming a column with a number that is too large for the estimator's arithmetic."""
+    sizes = np.abs(_ranges(rows.train.x)).reshape(-1, 2).max(axis=1)
+    at = int(sizes.argmax())
+    encoding = rows.rules.get("encoding")
+    feature = f"column {encoding[at]['column']!r}" if encoding else f"feature {at + 1}"
+    found = {feature: sizes[at]}
+    if not rows.classifies:
+        found["the target"] = np.abs(rows.train.y).max()
+    for where, size in found.items():
+        if size > largest:
+            raise Refused(
+                f"{where} has a number of the size {size:.3g}, but {estimator} takes at most {largest:.3g}: use a "
+                "larger unit, or name a code for missing values with --param missing=NUMBER"
+            )
 
 
 def _save_report(report: Report) -> None:

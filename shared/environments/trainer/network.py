@@ -99,6 +99,7 @@ def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images
     dataset = data.dataset(images=images, **({"image_size": str(shape[3])} if len(shape) == 4 else {}))
     plan = _plan({**data.parameters(), **base.get("network", {})}, dataset)
     encoded = data.encode(dataset, classifies=plan.classifies, fill=True)
+    data.check_magnitude("a network", encoded, data.LARGEST_FLOAT32)
     print(f"training on {len(encoded.train.y)} rows of {encoded.train.x[0].size} features")
 
     def fit_once(attempt: validation.Attempt) -> validation.Fitted:
