@@ -12,6 +12,7 @@ from class_labels import Answers
 from scipy.sparse import issparse
 
 _KERNELS = ("linear", "poly", "polynomial", "rbf", "sigmoid")
+_VECTORS_AT_ONCE = 128  # each takes memory for every row of a batch
 
 
 def classified(build: Builder, model: Any, table: Table) -> Answers | None:
@@ -23,7 +24,7 @@ def classified(build: Builder, model: Any, table: Table) -> Answers | None:
         is_second = build.node("GreaterOrEqual", scores, build.number(0))
         return {"predict": class_labels.second_if(build, is_second, model.classes_), "decision_function": scores}
     count = len(model.classes_)
-    scores = leads = build.affine(_of_machine(build, model, table), _pair_weights(model), model.intercept_)
+    scores = leads = _decisions(build, model, table, _pair_weights(model))
     if model.decision_function_shape == "ovr":
         scores = duels.ranked_votes(build, build.node("GreaterOrEqual", leads, build.number(0)), leads, count)
     ranking = scores if model.break_ties else duels.votes(build, build.node("Greater", leads, build.number(0)), count)
@@ -50,27 +51,40 @@ def ridge(build: Builder, model: Any, table: Table) -> Answers | None:
         return None
     known = _dense(model.X_fit_)
     gamma = 1 / known.shape[1] if model.gamma is None else model.gamma
-    similarities = _kernel(build, model, build.joined(table).name, known, gamma)
-    return {"predict": build.node("MatMul", similarities, build.number(model.dual_coef_.reshape(len(known), -1)))}
+    weights = model.dual_coef_.reshape(len(known), -1)
+    return {"predict": _weighted_sums(build, model, build.joined(table).name, known, weights, gamma)}
 
 
 def _squared_distances(build: Builder, rows: str, known: np.ndarray) -> str:
-    """The squared distance to each known row [rows, known rows]. Centring keeps the rounding errors small."""
-    centre = known.mean(axis=0)
-    rows, known = build.node("Sub", rows, build.number(centre)), known - centre
+    """The squared distance to each known row [rows, known rows]."""
     squares = build.row_sums(build.node("Mul", rows, rows))
     return build.node("Add", squares, build.affine(rows, -2 * known.T, (known**2).sum(axis=1)))
 
 
 def _decision(build: Builder, model: Any, table: Table) -> str:
     """The only decision value of a machine [rows, 1]."""
+    return _decisions(build, model, table, _dense(model.dual_coef_).T)
+
+
+def _decisions(build: Builder, model: Any, table: Table, weights: np.ndarray) -> str:
+    """A decision value for each column of the support vectors' weights."""
+    rows = build.joined(table).name
     if not model.support_.size:  # all targets of an SVR can be within its epsilon
-        return build.affine(build.joined(table).name, np.zeros((model.n_features_in_, 1)), model.intercept_)
-    return build.affine(_of_machine(build, model, table), _dense(model.dual_coef_).T, model.intercept_)
+        return build.affine(rows, np.zeros((model.n_features_in_, 1)), model.intercept_)
+    total = _weighted_sums(build, model, rows, _dense(model.support_vectors_), weights, model._gamma)
+    return build.node("Add", total, build.number(model.intercept_))
 
 
-def _of_machine(build: Builder, model: Any, table: Table) -> str:
-    return _kernel(build, model, build.joined(table).name, _dense(model.support_vectors_), model._gamma)
+def _weighted_sums(build: Builder, model: Any, rows: str, known: np.ndarray, weights: np.ndarray, gamma: float) -> str:
+    """The similarities to the known rows, times their weights."""
+    if model.kernel == "rbf":  # centring keeps the rounding errors of distances small
+        centre = known.mean(axis=0)
+        rows, known = build.node("Sub", rows, build.number(centre)), known - centre
+    parts = []
+    for start in range(0, len(known), _VECTORS_AT_ONCE):
+        part = slice(start, start + _VECTORS_AT_ONCE)
+        parts.append(build.node("MatMul", _kernel(build, model, rows, known[part], gamma), build.number(weights[part])))
+    return build.node("Sum", *parts)
 
 
 def _kernel(build: Builder, model: Any, rows: str, known: np.ndarray, gamma: float) -> str:

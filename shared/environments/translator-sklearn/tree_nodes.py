@@ -7,7 +7,7 @@ tied. So `exact_sums` lets the operator only find the leaves, and adds their val
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
@@ -15,7 +15,8 @@ from builder import Builder
 from onnx import numpy_helper
 
 _FEW_SPLITS = 256  # different comparisons in all trees together
-_MAX_EXACT_VALUES = 2400  # leaf values that one row adds up; each takes memory for every row of a batch
+_MAX_EXACT_VALUES = 2400  # leaf values that one row adds up: exact sums take twice the time
+_VALUES_AT_ONCE = 32  # each takes memory for every row of a batch
 
 
 @dataclass
@@ -108,17 +109,19 @@ def exact_sums(build: Builder, ensemble: Ensemble, values: Sequence[np.ndarray],
     `values` has an array for each tree, with an entry for each of its leaves. An entry is a row of `width` numbers, or
     a single number if consecutive trees take turns at the columns.
     """
-    distinct, positions = np.unique(np.concatenate(values), axis=0, return_inverse=True)
-    ends = np.cumsum([len(one) for one in values])
-    weights = [
-        Weights(tree.leaves, np.full(len(own), number), own)
-        for number, (tree, own) in enumerate(zip(ensemble.trees, np.split(positions.ravel(), ends[:-1]), strict=True))
-    ]
-    reached = build.cast(sums(build, ensemble, weights, np.zeros(len(weights))), "int64")  # [rows, trees]
-    terms = len(weights) * distinct[0].size // width
-    addends = build.shaped(build.node("Gather", build.number(distinct), reached), -1, terms, width)
-    running = build.node("CumSum", addends, build.constant(np.array(1)))  # ReduceSum has no defined order
-    return build.node("Gather", running, build.constant(np.array(-1)), axis=1)
+    trees_per_term = 1 if values[0].ndim > 1 else width
+    step = trees_per_term * max(1, _VALUES_AT_ONCE // width)
+    second_axis = build.constant(np.array(1))
+    total = ""  # [rows, 1, width]
+    for start in range(0, len(values), step):
+        part = replace(ensemble, trees=ensemble.trees[start : start + step])
+        terms = _reached_values(build, part, values[start : start + step])
+        terms = build.shaped(terms, -1, len(part.trees) // trees_per_term, width)
+        if total:
+            terms = build.node("Concat", total, terms, axis=1)
+        running = build.node("CumSum", terms, second_axis)  # ReduceSum has no defined order
+        total = build.node("Gather", running, build.constant(np.array([-1])), axis=1)
+    return build.shaped(total, -1, width)
 
 
 def exact_boosted_sums(build: Builder, ensemble: Ensemble, base: np.ndarray) -> str:
@@ -127,6 +130,18 @@ def exact_boosted_sums(build: Builder, ensemble: Ensemble, base: np.ndarray) -> 
     for target, start in enumerate(base):
         values[target] = start + values[target]
     return exact_sums(build, ensemble, values, len(base))
+
+
+def _reached_values(build: Builder, ensemble: Ensemble, values: Sequence[np.ndarray]) -> str:
+    """The value of the leaf that each row reaches in each tree [rows, trees, …]."""
+    distinct, positions = np.unique(np.concatenate(values), axis=0, return_inverse=True)
+    by_tree = np.split(positions.ravel(), np.cumsum([len(one) for one in values])[:-1])
+    weights = [
+        Weights(tree.leaves, np.full(len(own), number), own)
+        for number, (tree, own) in enumerate(zip(ensemble.trees, by_tree, strict=True))
+    ]
+    reached = build.cast(sums(build, ensemble, weights, np.zeros(len(weights))), "int64")
+    return build.node("Gather", build.number(distinct), reached)
 
 
 def _comparisons(ensemble: Ensemble) -> dict[str, Any]:
