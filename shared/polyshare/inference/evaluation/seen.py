@@ -25,6 +25,7 @@ from polyshare.inference.evaluation.request import Request
 from polyshare.inference.evaluation.rows import Rows
 
 _SECONDS = 24 * 3600  # in a day
+_BITS = 12  # of a fraction, which are between three and four digits
 _MIXER = np.uint64(0x9E3779B97F4A7C15)  # odd, with evenly spread bits
 
 
@@ -42,8 +43,9 @@ def count(rows: Rows, data: Path, datasets: Sequence[Path], inputs: Sequence[str
     order = {"dates": orders[0]} if orders else {}
     as_scored = Options.of({**order, **rows.inherited, **request.reading})
     as_trained = Options.of({**order, **reading.get("parameters", {})}) if reading else as_scored
-    known = [_fingerprints(source, as_trained, columns) for source in trained if _is_table(source)]
-    own = [_fingerprints(source, as_scored, columns) for source in scored]
+    codes = (*(as_trained.missing or ()), *(as_scored.missing or ()))  # on both sides, they equal an empty cell
+    known = [_fingerprints(one, replace(as_trained, missing=codes), columns) for one in trained if _is_table(one)]
+    own = [_fingerprints(one, replace(as_scored, missing=codes), columns) for one in scored]
     everything = np.concatenate(own)
     if len(everything) == len(rows.labels[0].is_present):
         everything = everything[rows.labels[0].is_present]
@@ -87,7 +89,6 @@ def _digest(source: Source) -> bytes:
 
 def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> np.ndarray:
     """A number for each row, which is the same in every format. A file that can't be read has no further rows."""
-    options = replace(options, missing=None)
     found = [np.zeros(0, np.uint64)]
     with suppress(Unreadable):
         for part in parts.read(source, options, Report(), Expected(names=columns)):
@@ -118,7 +119,8 @@ def _cells(table: Table, name: str, options: Options) -> np.ndarray:
 
 
 def _bits(values: np.ndarray) -> np.ndarray:
-    """Fractions count with the digits of float32, because programs change the later ones when they save a table."""
-    with np.errstate(over="ignore"):
-        rounded = np.where(values == np.floor(values), values, values.astype(np.float32))
+    """Fractions count only with their first digits, because programs round the later ones when they save a table."""
+    mantissas, exponents = np.frexp(values)
+    shortened = np.ldexp(np.round(np.ldexp(mantissas, _BITS)), exponents - _BITS)
+    rounded = np.where(values == np.floor(values), values, shortened)
     return np.where(np.isnan(values), np.nan, rounded + 0.0).view(np.uint64)  # one NaN, and no -0.0

@@ -5,7 +5,7 @@ import io
 import numpy as np
 import pytest
 
-from tests.support.parcels import HEADER, from_german_excel, parcels, parquet, text
+from tests.support.parcels import HEADER, changed, from_german_excel, parcels, parquet, text
 from tests.support.scored_models import ROWS, add_model, add_rows, evaluate, translation
 from tests.support.world import CAROL, World
 
@@ -106,3 +106,11 @@ def test_arrays_are_compared_as_whole_files(world):
     model = add_model(world, trained_on=[dataset_of(world, {"a.npz": learnt}).id])
     assert "20 of the 40" in warning_of(evaluate(world, model, dataset_of(world, {"b.npz": learnt, "c.npz": new})))
     assert warning_of(evaluate(world, model, dataset_of(world, {"c.npz": new}))) is None
+
+
+def test_rows_are_recognised_with_fewer_digits_and_with_gaps_for_their_codes(world):
+    exact = changed(changed(ROWS, "weight", lambda weight: weight / 0.7), "town", -200, set(range(0, 150, 2)))
+    saved = changed(changed(exact, "weight", "{:.6f}".format), "town", "", set(range(0, 150, 2)))
+    files = translation(reading={"columns": HEADER, "parameters": {"missing": "-200"}})
+    model = add_model(world, files=files, trained_on=[add_rows(world, rows=exact).id])
+    assert "50 of the 50" in warning_of(evaluate(world, model, add_rows(world, rows=saved[:50])))
