@@ -9,5 +9,5 @@ polyshare dataset add inspected.csv --name pump-inspected
 polyshare model add --dataset local/pump-healthy --image uv:sklearn --source "$here/code" --name pump-detector --follow
 
 polyshare translate local/pump-detector --wait
-polyshare run local/pump-detector --input inspected.csv --output flagged.csv
+polyshare run local/pump-detector --input inspected.csv --output flagged.csv  # the label -1 is an outlier, and 1 is normal
 polyshare evaluate local/pump-detector --dataset local/pump-inspected --wait

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from polyshare.data.cells import words
 
 NO_AND_YES = (("0", "1"), ("false", "true"), ("no", "yes"), ("n", "y"), ("negative", "positive"), ("neg", "pos"))
-_INLIERS = ("normal", "inlier")
-_OUTLIERS = ("anomaly", "anomalous", "abnormal", "outlier")
+_INLIERS = ("normal", "inlier", "ok", "healthy")
+_OUTLIERS = ("anomaly", "anomalous", "abnormal", "outlier", "fault", "faulty", "failure", "defect", "defective")
 
 
 def positive_class(rows: Mapping[str, int]) -> str:

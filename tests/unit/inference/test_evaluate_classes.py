@@ -115,6 +115,7 @@ def test_labels_whose_convention_contradicts_their_frequency_need_the_parameter(
 
 def test_words_decide_if_they_name_outliers_but_not_if_they_are_about_equally_frequent(run):
     assert accuracy(run(labelled("anomaly", "normal"), outputs=DETECTOR, target="y")) == 0.2
+    assert run(labelled("fault", "ok"), outputs=DETECTOR, target="y")["positive"] == "fault"
     assert "doesn't show which" in refusal(run, detected("aaaabbbbbb"), outputs=DETECTOR, target="y")
 
 
