@@ -5,6 +5,7 @@ import pandas as pd
 import pytest
 
 from polyshare.data.encoding import columns_of
+from polyshare.data.report import Unreadable
 from tests.support.measurements import csv, drift, notes, ordinary, patients
 from tests.support.parcels import read
 
@@ -151,6 +152,8 @@ STAMPS = [
     "%a %b %d %Y %H:%M:%S GMT+0100 (Central European Standard Time)",
     "%d/%b/%Y:%H:%M:%S +0000",
     "%d%b%Y:%H:%M:%S",
+    "%H:%M:%S %d/%m/%Y",
+    "%I:%M %p, %b %d %Y",
 ]
 
 
@@ -203,3 +206,34 @@ def test_year_month_and_day_together_are_the_time_of_a_log(tmp_path):
 def test_index_without_a_name_can_stand_anywhere(tmp_path):
     found, _ = read(tmp_path, csv(notes().assign(**{"": range(200)})[["note", "", "urgent"]]))
     assert (columns_of(found.rules["encoding"]), found.rules["target"]) == (["note"], "urgent")
+
+
+def test_times_in_an_unknown_spelling_get_a_warning_and_advice(tmp_path):
+    frame = with_first(ordinary(), "timestamp", [f"day {at // 24}, hour {at % 24}" for at in range(300)])
+    assert "warning: column 'timestamp' seems to have times in an unknown spelling" in trained(tmp_path, frame)[2]
+    with pytest.raises(Unreadable, match="split=order"):
+        trained(tmp_path, frame, time="timestamp")
+
+
+def test_time_of_day_can_have_points(tmp_path):
+    frame = drift()
+    with_colons, with_points = (frame.assign(a=frame["at"].dt.strftime(form)) for form in ("%H:%M:%S", "%H.%M.%S"))
+    assert np.array_equal(read(tmp_path, csv(with_points))[0].train.x, read(tmp_path, csv(with_colons))[0].train.x)
+
+
+@pytest.mark.parametrize("name", ["MRN", "Patient Number", "PatientNo", "patient", "ID_REF"])
+def test_random_numbers_of_patients_are_left_out(name, tmp_path):
+    values = np.random.default_rng(0).choice(10**7, 300, replace=False)
+    assert name not in trained(tmp_path, with_first(ordinary(), name, values))[0]
+
+
+def test_pumps_that_take_turns_are_held_out_if_their_rows_resemble_each_other(tmp_path):
+    frame = patients().rename(columns={"patient": "pump"}).iloc[np.arange(300).reshape(30, 10).T.ravel()]
+    _, split, report = trained(tmp_path, frame)
+    assert split.groups.column == "pump"
+    assert "Confirm with --param group=pump" in report
+
+
+def test_settings_of_a_step_test_are_a_feature(tmp_path):
+    frame = with_first(ordinary(320), "pump", np.repeat([20, 40, 60, 80, 100, 30, 50, 70], 40))
+    assert "pump" in trained(tmp_path, frame.assign(y=frame.y + 2 * frame.pump))[0]

@@ -13,6 +13,7 @@ _HOUR, _SIXTY = r"([01]\d|2[0-4])", r"([0-5]\d)"
 _REST = r"(\D.*)?$"  # such as a fraction or a zone
 # Patterns and their replacements, in this order. They work in both Python and Arrow.
 _REWRITES = (
+    (r"^\s*(\d\d?:\d\d(?::[\d.]+)?(?: ?[AaPp][Mm])?),? +(.*\d\d)\s*$", r"\2 \1"),  # the time before the date
     (r"^\s*(\d{8,14})\.0\s*$", r"\1"),  # pandas saves whole numbers like this if some are missing
     (r"^\s*((?:19|20)\d\d)(\d\d)(\d\d)(\d\d|\d{4}|\d{6})\s*$", r"\1-\2-\3 \4"),  # 20250131173000
     (r"^\s*((?:19|20)\d\d)(\d\d)(\d\d)([-_Tt ]\d)", r"\1-\2-\3\4"),  # 20250131_173000

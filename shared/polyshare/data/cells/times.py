@@ -26,9 +26,10 @@ def after_date(cells: Cells) -> np.ndarray:
 
 
 def alone(cells: Cells) -> np.ndarray:
-    """The hours since midnight of cells that have only a time, such as 17:30 or 5:30 pm. NaN for other cells."""
+    """The hours since midnight of cells that have only a time, such as 17:30, 17.30.00 or 5:30 pm; else NaN."""
     values, codes = distinct(cells)
-    hours = _hours(values, rf"^\s*{_CLOCK}\s*$")[codes]
+    with_colons = pc.replace_substring_regex(values, r"^\s*(\d\d?)\.(\d\d)\.(\d\d)\s*$", r"\1:\2:\3")
+    hours = _hours(with_colons, rf"^\s*{_CLOCK}\s*$")[codes]
     return np.where(hours <= HOURS, hours, np.nan)
 
 

@@ -19,13 +19,12 @@ from polyshare.data.report import Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import inference, keys
 from polyshare.data.training.folds import Key
-from polyshare.data.training.identifiers import ID_NAME
+from polyshare.data.training.identifiers import ID_NAME, PEOPLE
 from polyshare.data.training.neighbours import ranks
 
-_PEOPLE = "patient|subject|participant"
 _THINGS = "person|user|customer|animal|machine|device|unit|engine|motor|pump|turbine|battery|sensor|meter|station"
 _CATEGORIES = "asset|site|batch|run|session"  # unless they are numbered
-_IDENTIFIED = re.compile(rf"({_PEOPLE}|{_THINGS}|{_CATEGORIES})(id|no|nr|number|name|#)|{_PEOPLE}|id|serial(no|number)")
+_IDENTIFIED = re.compile(rf"({PEOPLE}|{_THINGS}|{_CATEGORIES})(id|no|nr|number|name|#)|{PEOPLE}|id|serial(no|number)")
 _PERHAPS_IDENTIFIED = re.compile(_THINGS)
 _CODE = re.compile(r"\d|^.$")  # M-07 or B, unlike a word for a state
 _MIN_GROUPS = 3
@@ -50,14 +49,15 @@ def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) 
     confirmed, doubtful = [], []
     for name in filter(_is_suspicious, names):
         groups = keys.groups_of(tables, name, options)
-        numbers = keys.first_numbers(tables[0], name, options)
+        numbers = np.concatenate([keys.first_numbers(table, name, options, None) for table in tables])
         if not _repeat(groups, _MIN_GROUPS) or np.any(numbers != np.floor(numbers)):
             continue
         if _IDENTIFIED.fullmatch(key(name)):
             is_plausible = True
             least = _MIN_GROUPS if len(numbers) or _are_codes(tables, name, options) else _MIN_OTHER_GROUPS
         elif len(numbers):
-            is_plausible = _are_together(groups) and _rows_jump_between(groups, tables, name, options)
+            is_numbering = _are_together(groups) and _are_dense(numbers)
+            is_plausible = is_numbering and _rows_jump_between(groups, tables, name, options)
             least = _MIN_PERHAPS_IDENTIFIED
         else:
             is_plausible = _are_codes(tables, name, options)
@@ -80,7 +80,7 @@ def possible(tables: Sequence[Table], name: str, rows: np.ndarray, options: Opti
     if ID_NAME.fullmatch(name) or _are_together(groups[np.argsort(rows)]):
         return groups
     if len(numbers):
-        return None
+        return groups if _is_suspicious(name) and _take_turns(keys.groups_of(tables, name, options)) else None
     has_many_texts = np.sum(np.bincount(groups) > 1) > inference.MAX_CATEGORIES
     return groups if has_many_texts or _is_suspicious(name) else None
 
@@ -109,6 +109,18 @@ def _repeat(groups: np.ndarray, least: int) -> bool:
 def _are_together(groups: np.ndarray) -> bool:
     """Whether the rows of each group follow each other, apart from a few exceptions."""
     return bool(np.count_nonzero(np.diff(groups)) < _MAX_RUNS * len(np.unique(groups)))
+
+
+def _take_turns(groups: np.ndarray) -> bool:
+    """Whether the rows go round the groups again and again, as when a logger asks each machine in turn."""
+    count = int(groups.max()) + 1
+    return count < len(groups) and bool(np.mean(groups[count:] == groups[:-count]) > 1 / 2)
+
+
+def _are_dense(numbers: np.ndarray) -> bool:
+    """Whether numbers go on like 1, 2, 3 with few gaps, and not like the settings 20, 40, 60."""
+    different = np.unique(numbers)
+    return bool(np.ptp(different) < 2 * len(different))
 
 
 def _rows_jump_between(groups: np.ndarray, tables: Sequence[Table], name: str, options: Options) -> bool:

@@ -10,8 +10,10 @@ import numpy as np
 from polyshare.data.table import Table
 from polyshare.data.training.neighbours import is_sorted, ranks
 
-ID_NAME = re.compile(r"(?i:(.*[\W_])?id|row[\W_]?(names?|number|no))|.*[a-z]I[dD]")
-_NUMBER_NAME = re.compile(r"(?i)index|idx|row|n[or]\.?|#")  # NO is also a gas
+PEOPLE = "patient|subject|participant|mrn"
+_HAS_ID = r"(.*[\W_])?id([\W_].*)?"
+ID_NAME = re.compile(rf"(?i:{_HAS_ID}|({PEOPLE}|row|serial)[\W_]?(names?|number|n[or])|{PEOPLE})|.*[a-z]I[dD]")
+_NUMBER_NAME = re.compile(r"(?i).*id|index|idx|row|n[or]\.?|#")  # NO and acid can be measurements
 _UNIQUE_SHARE = 0.75  # the least share of different values under a name such as `id`; rows can be there twice
 _MIN_ROWS = 20  # fewer rows don't show that a column counts
 _MIN_EXPECTED_REPEATS = 10  # that random whole numbers of the same range would have, if a counter has none

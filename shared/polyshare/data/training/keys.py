@@ -74,9 +74,9 @@ def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:
     return inference.has_dates([_only(table, name).head(_HEAD) for table in tables], name, options)
 
 
-def first_numbers(table: Table, name: str, options: Options) -> np.ndarray:
-    """The numbers in the first rows of a column."""
-    values = numbers.read(_only(table, name).head(_HEAD), name, options).values
+def first_numbers(table: Table, name: str, options: Options, rows: int | None = _HEAD) -> np.ndarray:
+    """The numbers in the first rows of a column, or with None in all of them."""
+    values = numbers.read(_only(table, name).head(rows), name, options).values
     return np.asarray(values[~np.isnan(values)])
 
 

@@ -16,6 +16,7 @@ from polyshare.data.training.folds import Key, Split, latest
 from polyshare.data.training.neighbours import Neighbours
 
 _STATED = "as the parameter says"
+_UNKNOWN_TIMES = "Write times as 2024-01-31 17:30:00, or use --param split=order if the rows are in order"
 _BLOCKS = 10
 _MAX_COLUMNS, _MAX_CANDIDATES = 200, 10  # that are examined as groups
 
@@ -74,6 +75,12 @@ class Chooser:
         return self._unstated(time, neighbours)
 
     def _unstated(self, time: Key | None, neighbours: Neighbours) -> Split:
+        if not time:
+            for name in time_column.unreadable(self._tables, self._names, self._options):
+                self._report.warn(
+                    f"column {name!r} seems to have times in an unknown spelling, so the score may be too high for "
+                    f"later rows. {_UNKNOWN_TIMES}"
+                )
         if time and self.group:
             return self._both(time)
         if self.group:
@@ -157,7 +164,10 @@ class Chooser:
         try:
             values = keys.times_of(self._tables, name, self._options, orders.get(name))
         except Unreadable as error:
-            raise Unreadable(f"the parameter time needs a column of dates or numbers: {error}") from error
+            problem = "the parameter time needs a column of dates or numbers"
+            if keys.has_dates(self._tables, name, self._options):
+                raise Unreadable(f"{problem}: {error}") from error
+            raise Unreadable(f"{problem}, but {name!r} has other texts. {_UNKNOWN_TIMES}") from error
         if len(np.unique(values[~np.isnan(values)])) < 2:
             raise Unreadable(f"the parameter time needs a column with two or more different times, unlike {name!r}")
         return Key(values, name)

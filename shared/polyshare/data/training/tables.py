@@ -18,7 +18,7 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, as_typed, listed
 from polyshare.data.table import Table
-from polyshare.data.training import identifiers, inference, target_column, time_column, vocabulary
+from polyshare.data.training import identifiers, inference, keys, target_column, time_column, vocabulary
 from polyshare.data.training.splitting import Chooser
 from polyshare.data.training.target import Target, has_classes
 
@@ -150,11 +150,12 @@ class Tables:
         """The group is no feature, because the model is validated for groups that it doesn't know."""
         group = self.chooser.group
         is_wanted = group in map(self.tables["train"][0].find, (*self.options.numbers, *self.options.categories))
-        if group not in names or is_wanted or len(names) == 1:
+        if group is None or group not in names or is_wanted or len(names) == 1:
             return names
-        self.report.add(
-            "left out", f"column {group!r} identifies groups of rows (--param categories={as_typed(group)})"
-        )
+        advice = f"--param categories={as_typed(group)}"
+        if len(keys.first_numbers(self.tables["train"][0], group, self.options)):
+            advice += f" or numbers={as_typed(group)}"
+        self.report.add("left out", f"column {group!r} identifies groups of rows ({advice})")
         return [name for name in names if name != group]
 
     def _read_training(self, sources: Sequence[Source]) -> list[Table]:

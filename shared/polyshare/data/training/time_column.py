@@ -9,11 +9,12 @@ from contextlib import suppress
 
 import numpy as np
 
+from polyshare.data.cells import words
 from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
 from polyshare.data.table import Table
-from polyshare.data.training import keys
+from polyshare.data.training import inference, keys
 from polyshare.data.training.folds import Key
 from polyshare.data.training.identifiers import ID_NAME
 from polyshare.data.training.neighbours import is_sorted
@@ -62,8 +63,26 @@ def of_parts(tables: Sequence[Table], options: Options) -> Key | None:
     return Key(values) if is_log else None
 
 
+def unreadable(tables: Sequence[Table], names: Sequence[str], options: Options) -> list[str]:
+    """The columns that are named like a time, and whose many different texts have digits but are no known dates."""
+    found = []
+    for name in names:
+        is_suspicious = has_time_name(name) or _MENTIONS_TIME.search(key(name))
+        if not is_suspicious or len(keys.first_numbers(tables[0], name, options)):
+            continue
+        texts = words.count(tables, name, options)
+        has_digits = all(re.search(r"\d", text) for text in texts)
+        if len(texts) > inference.MAX_CATEGORIES and has_digits and not _can_be_read(tables, name, options):
+            found.append(name)
+    return found
+
+
 def has_time_name(name: str) -> bool:
     return _TIME_NAME.fullmatch(key(name)) is not None
+
+
+def _can_be_read(tables: Sequence[Table], name: str, options: Options) -> bool:
+    return keys.has_dates(tables, name, options) or inference.has_times(tables, name, options)
 
 
 def _are_times(values: np.ndarray, name: str, *, has_dates: bool) -> bool:
