@@ -126,6 +126,14 @@ def test_number_beyond_the_arithmetic_is_refused_before_the_training(estimator, 
 
 
 @exhaustive
+def test_network_ignores_a_column_that_was_constant(outcome, tmp_path) -> None:
+    columns, fresh = [CELSIUS, np.zeros(ROWS)], [CELSIUS, np.full(ROWS, 1e6)]
+    assert outcome(columns, STATE, fresh=fresh, trainer="torch", max_iter=30, split="none") == AGREES
+    (probabilities,) = np.load(tmp_path / "native.npz").values()
+    assert np.mean((probabilities.argmax(1) == 0) == (STATE == "hot")) > 0.8
+
+
+@exhaustive
 def test_network_of_a_tiny_target(outcome) -> None:
     assert outcome([CELSIUS], CELSIUS * 1e-10, trainer="torch", max_iter=3) == AGREES
 

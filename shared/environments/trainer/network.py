@@ -35,6 +35,8 @@ DEFAULTS: dict[str, Any] = {
     "n_iter_no_change": 10,
     "class_weight": "balanced",
 }
+# The deviation of a column of one value. Its weights are never trained, so its later values would only add noise.
+_IGNORED = 1e18
 
 
 @dataclass(frozen=True)
@@ -202,7 +204,7 @@ def _rows(attempt: validation.Attempt, encoded: Encoded, plan: Plan, base: dict[
         if not np.all(np.isfinite(x)):
             raise Refused("a network takes no missing values and no infinities: fill them in, or choose trees")
         mean, deviation = x.mean(0, dtype=np.float64).astype(np.float32), x.std(0, dtype=np.float64).astype(np.float32)
-        deviation[deviation == 0] = 1  # a column of one value
+        deviation[np.ptp(x, axis=0) == 0] = _IGNORED
         mean[encoded.word_places], deviation[encoded.word_places] = 0, 1
     if not plan.scale:
         mean[:], deviation[:] = 0, 1
