@@ -129,8 +129,7 @@ def test_number_beyond_the_arithmetic_is_refused_before_the_training(estimator, 
 def test_network_ignores_a_column_that_was_constant(outcome, tmp_path) -> None:
     columns, fresh = [CELSIUS, np.zeros(ROWS)], [CELSIUS, np.full(ROWS, 1e6)]
     assert outcome(columns, STATE, fresh=fresh, trainer="torch", max_iter=30, split="none") == AGREES
-    (probabilities,) = np.load(tmp_path / "native.npz").values()
-    assert np.mean((probabilities.argmax(1) == 0) == (STATE == "hot")) > 0.8
+    assert np.mean(np.load(tmp_path / "native.npz")["label"] == STATE) > 0.8
 
 
 @exhaustive
