@@ -210,6 +210,8 @@ def test_old_backup_is_restored(embedded: Registry, tmp_path: Path, monkeypatch:
 
 
 def test_old_backup_names_its_damage_and_the_next_backup_mends_it(embedded: Registry, tmp_path: Path) -> None:
+    if (embedded.new.home / "backup" / "backup.json").exists():
+        pytest.skip("the backup has today's layout, whose damage tests/e2e/test_backup_losses.py covers")
     backup = Path(shutil.copytree(embedded.new.home / "backup", tmp_path / "backup"))
     digits, shared = (embedded.new.json("status", f"local/{name}@1")["id"] for name in ("digits", "shared"))
     shutil.rmtree(backup / "objects/blobs/local" / digits)

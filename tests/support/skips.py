@@ -15,6 +15,7 @@ EXPECTED = (  # patterns for the start of a reason
     "moto ",
     "the embedded stack's folder has one holder",
     "needs the embedded database",
+    "the backup has today's layout",
     # Privileges.
     "only root can",
     "we are an ordinary user",
