@@ -76,11 +76,7 @@ class Chooser:
 
     def _unstated(self, time: Key | None, neighbours: Neighbours) -> Split:
         if not time:
-            for name in time_column.unreadable(self._tables, self._names, self._options):
-                self._report.warn(
-                    f"column {name!r} seems to have times in an unknown spelling, so the score may be too high for "
-                    f"later rows. {_UNKNOWN_TIMES}"
-                )
+            self._check_unreadable_times()
         if time and self.group:
             return self._both(time)
         if self.group:
@@ -106,6 +102,13 @@ class Chooser:
             )
             return Split("they resemble each other", groups=_blocks(sum(map(len, self._tables))))
         return Split("no column tells a time or a group (--param time=COLUMN, group=COLUMN)")
+
+    def _check_unreadable_times(self) -> None:
+        for name in time_column.unreadable(self._tables, self._names, self._options):
+            self._report.warn(
+                f"column {name!r} seems to have times in an unknown spelling, so the score may be too high for later "
+                f"rows. {_UNKNOWN_TIMES}"
+            )
 
     def _check_other_groups(self) -> None:
         """Name the groups that the split doesn't keep together. If a parameter decided that, it is only a notice."""

@@ -120,15 +120,16 @@ class Tables:
 
     def _identifiers(self, found: Encoding, values: dict[str, list[np.ndarray]], *, has_texts: bool) -> set[str]:
         """The columns of numbers that only identify rows. A table's only possible feature is never one of them."""
+        if len(self._features) == 1:
+            return set()
         tables, used = self.tables["train"], set(encoding.columns_of(found))
         stated = set(map(tables[0].find, self.options.numbers))
         values = {name: columns for name, columns in values.items() if name in used and name not in stated}
-        if len(self._features) == 1:
-            return set()
         named = {name for name, columns in values.items() if identifiers.is_named(tables[0], name, columns)}
         counters = {name for name, columns in values.items() if name not in named and self._is_counter(name, columns)}
-        left_out = named | counters if has_texts or used - named - counters else named
-        for name in filter(left_out.__contains__, values):
+        has_other_features = has_texts or bool(used - named - counters)
+        left_out = (named | counters) if has_other_features else named
+        for name in sorted(left_out):
             advice = f"--param numbers={as_typed(name)}"
             self.report.add("left out", f"column {name!r} is a row number or an identifier ({advice})")
         return left_out
