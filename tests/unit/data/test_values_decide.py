@@ -1,4 +1,4 @@
-"""The values decide whether a column identifies rows or groups, or tells the time. Its name only says where to look."""
+"""The values decide whether a column has identifiers, groups or times. Its name only says where to look."""
 
 import numpy as np
 import pandas as pd

@@ -1,4 +1,4 @@
-"""An evaluation reads data as the model's training did, unless it is told otherwise."""
+"""An evaluation reads data as the model's training did, unless a parameter overrides that."""
 
 import pytest
 

@@ -17,7 +17,7 @@ from polyshare.data.table import Table
 from polyshare.data.training import groups, keys
 from polyshare.data.training.folds import Split
 
-_SAMPLED_TIMES, _SAMPLED_ROWS = 20, 5000  # that show whether a column tells apart the rows of one time
+_SAMPLED_TIMES, _SAMPLED_ROWS = 20, 5000  # that show whether a column distinguishes the rows of one time
 _MAX_COLUMNS, _MAX_CANDIDATES = 200, 5  # that are examined as groups
 _MIN_LENGTH = 3  # the mean number of rows in a series
 

@@ -35,7 +35,7 @@ _ONE_WAY = 0.8  # the share of steps in one direction among years that are sorte
 
 
 def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders: dict[str, str]) -> Key | None:
-    """The column that best tells when rows were recorded. `orders` has those of day and month."""
+    """The best column for the time of each row. `orders` has the order of day and month, by column."""
     found: dict[tuple[bool, bool, int], Key] = {}  # the first column of each rank
     for name in names:
         has_dates = keys.has_dates(tables, name, options)
