@@ -10,7 +10,8 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable, listed
 
-REVISION = 2  # of these rules, which a training records. The first didn't know names such as datatest.txt
+REVISION = 2  # of these rules, which a training records
+_JOINED_SINCE = 2  # the first revision that knows names such as datatest.txt
 IMAGES = (".jpg", ".jpeg", ".png")
 ARRAYS = (".npz", ".npy")
 # The later a group, the more often its files are not data.
@@ -67,7 +68,7 @@ def tables(sources: Sequence[Source], report: Report, *, stated: bool = False, r
     found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
     splits = {one: split_of(one) for one in found}
-    if revision >= REVISION:
+    if revision >= _JOINED_SINCE:
         splits |= _by_joined_words([one for one in found if not _in_test_channel(one)])
     if not stated:
         found = [one for one in found if not _ABOUT.fullmatch(one.stem)] or found
