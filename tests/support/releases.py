@@ -7,6 +7,7 @@ import os
 import subprocess
 import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.support.paths import ROOT
 
@@ -16,34 +17,48 @@ RELEASES = {  # the commit that released each format
     3: "c5caf86dd05f0145030c786c488ce53ab679faa2",
     4: "e2ef6e92486fe5ad1997608c9dfaf2db5f41ea51",
 }
-_SANDBOX_REPAIRS = {
-    # At nice 19, jobs starve beside other tests.
-    '_OUTSIDE, "19",': '_OUTSIDE, "0",',
-    # conda's Python lacks this function.
-    'os.memfd_create("polyshare", os.MFD_CLOEXEC)': '__import__("ctypes").CDLL(None).memfd_create(b"polyshare", 1)',
-    # The checkout, and so CI's Python, may be below /tmp.
-    "folder.mkdir(mode=0o700)": "folder.mkdir(); folder.chmod(0o711)",
-    "for mount in ordered:\n": "for mount in ordered:\n            for one in Path(mount.inside).parents[-2::-1]:"
-    ' yield from ("--perms", "0755", "--dir", str(one))\n',
-}
-# Formats 1 and 2 compile all packages anew for each environment. This checkout links the bytecode that others have.
+
+
+class Patch(NamedTuple):
+    """A replacement of text in a file of some releases."""
+
+    formats: tuple[int, ...]
+    file: str  # a pattern below shared/polyshare
+    old: str
+    new: str
+
+
+_BUBBLEWRAP = "*/bubblewrap.py"
+_MEMFD_CREATE = '__import__("ctypes").CDLL(None).memfd_create(b"polyshare", 1)'
+_EACH_MOUNT = "for mount in ordered:\n"
+_CREATE_PARENTS = (
+    "            for parent in Path(mount.inside).parents[-2::-1]:"
+    ' yield from ("--perms", "0755", "--dir", str(parent))\n'
+)
+_LINK_PACKAGES = '"--link-mode", "hardlink", "--cache-dir", str(home.parent / ".packages")'
 _WRITE_BYTECODE = (
     'subprocess.run([sys.executable, "-I", "-c", "import pathlib, sys; from polyshare.sandbox import installer;'
     ' installer.write_bytecode(pathlib.Path(sys.argv[1]))", building], check=True)'
 )
-_CHANGES = {  # by file; each release has only some of these files and texts
-    "**/bubblewrap.py": _SANDBOX_REPAIRS,
-    "jobs/environment.py": {
-        '"--link-mode", "copy"': '"--link-mode", "hardlink", "--cache-dir", str(home.parent / ".packages")',
-        '"--compile-bytecode", ': "",
-        "wheels = _wheels(next(": f"{_WRITE_BYTECODE}; wheels = _wheels(next(",
-    },
-    "sandbox/installer.py": {"_compile(python, packages)": _WRITE_BYTECODE},
-}
+# The only changes to a release. They concern the set-up of its jobs, not what it stores or answers.
+PATCHES = (
+    # At nice 19, jobs starve beside other tests.
+    Patch((1, 2), _BUBBLEWRAP, '_OUTSIDE, "19",', '_OUTSIDE, "0",'),
+    # conda's Python lacks this function.
+    Patch((1, 2), _BUBBLEWRAP, 'os.memfd_create("polyshare", os.MFD_CLOEXEC)', _MEMFD_CREATE),
+    # The checkout, and so CI's Python, may be below /tmp.
+    Patch((1, 2), _BUBBLEWRAP, "folder.mkdir(mode=0o700)", "folder.mkdir(); folder.chmod(0o711)"),
+    Patch((1, 2), _BUBBLEWRAP, _EACH_MOUNT, _EACH_MOUNT + _CREATE_PARENTS),
+    # Copying and compiling all packages for each environment is slow. Link the files that other environments have.
+    Patch((1,), "jobs/environment.py", '"--link-mode", "copy"', _LINK_PACKAGES),
+    Patch((1,), "jobs/environment.py", '"--compile-bytecode", ', ""),
+    Patch((1,), "jobs/environment.py", "wheels = _wheels(next(", f"{_WRITE_BYTECODE}; wheels = _wheels(next("),
+    Patch((2,), "sandbox/installer.py", "_compile(python, packages)", _WRITE_BYTECODE),
+)
 
 
 def checkout(commit: str) -> Path:
-    """The files of a commit, in .make/releases."""
+    """The files of a release, with its patches, in .make/releases."""
     folder = ROOT / ".make" / "releases" / commit[:7]
     folder.parent.mkdir(parents=True, exist_ok=True)
     with folder.with_suffix(".lock").open("w") as lock:
@@ -52,7 +67,9 @@ def checkout(commit: str) -> Path:
             archive = _archive(commit)
             draft = Path(tempfile.mkdtemp(dir=folder.parent))
             subprocess.run(["tar", "-x", "-C", draft], input=archive, timeout=120, check=True)
-            _change(draft)
+            for patch in PATCHES:
+                if commit in (RELEASES[number] for number in patch.formats):
+                    _apply(patch, draft)
             draft.rename(folder)
     return folder
 
@@ -63,14 +80,13 @@ def environ(commit: str) -> dict[str, str]:
     return {"PYTHONPATH": f"{folder / 'shared'}{os.pathsep}{folder}"}
 
 
-def _change(folder: Path) -> None:
-    """The only changes to a release. They concern the set-up of its jobs, not what it stores or answers."""
-    for pattern, replacements in _CHANGES.items():
-        for path in folder.glob(f"shared/polyshare/{pattern}"):
-            text = path.read_text()
-            for old, new in replacements.items():
-                text = text.replace(old, new)
-            path.write_text(text)
+def _apply(patch: Patch, folder: Path) -> None:
+    paths = list(folder.glob(f"shared/polyshare/{patch.file}"))
+    matches = sum(path.read_text().count(patch.old) for path in paths)
+    if matches != 1:
+        raise RuntimeError(f"a patch must match once, but {patch.old!r} occurs {matches} times in {patch.file}")
+    for path in paths:
+        path.write_text(path.read_text().replace(patch.old, patch.new))
 
 
 def _archive(commit: str) -> bytes:
