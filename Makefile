@@ -96,7 +96,7 @@ test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network 
 	$(BIN)/pytest -s tests/qbft
 
 onnxruntime: setup  ## download the runtime with which the page tries models now, not at its first use
-	@$(BIN)/python -m polyshare.web.pages.runtime
+	@$(BIN)/python -m polyshare.page.runtime
 
 test-witness: setup-dev .make/witness/litewitness  ## the ledger's log with litewitness, a witness of public logs (needs go, and 2 minutes to build it once)
 	$(BIN)/pytest -rs tests/integration/test_witness.py
@@ -198,7 +198,7 @@ lock-environment: .make/dev  ## lock the packages of the job environment NAME, a
 	@echo "installing the tests' dependencies"
 	@$(BIN)/uv pip install --python $(BIN)/python --require-hashes -r requirements/dev.txt
 	@$(BIN)/python requirements/programs.py .venv $(PROGRAMS)
-	@$(BIN)/python -m polyshare.web.pages.runtime >/dev/null
+	@$(BIN)/python -m polyshare.page.runtime >/dev/null
 	@touch $@
 
 .make/node: .make/dev package-lock.json

@@ -21,10 +21,11 @@ from typing import Any
 import msgspec
 
 from polyshare import api, errors
+from polyshare.auth.tokens import AUDIENCE
 from polyshare.events import ROUTES
+from polyshare.integrations.mlaas.function import BasicAuthFunction
 from polyshare.web import FUNCTIONS
-from polyshare.web.access.auth import AUDIENCE
-from polyshare.web.function import ApiFunction, BasicAuthFunction, EventFunction
+from polyshare.web.function import ApiFunction, EventFunction
 from polyshare.web.problems import PROBLEM, title_of
 from polyshare.web.route import Content, Route
 

@@ -5,14 +5,27 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from polyshare.api import hub as bodies
-from polyshare.operations.access import organisation_of
-from polyshare.web.hub import history
-from polyshare.web.hub.function import HubFunction
-from polyshare.web.hub.queries import CommitsQuery, PartQuery, ReadQuery, SearchQuery, WriteQuery
-from polyshare.web.hub.reading import can_read, can_write, info, paths_info, resolve, tree, whoami
-from polyshare.web.hub.searching import search
-from polyshare.web.hub.uploading import (
+from polyshare.integrations.huggingface import bodies
+from polyshare.integrations.huggingface.function import HubFunction
+from polyshare.integrations.huggingface.handlers import history
+from polyshare.integrations.huggingface.handlers.queries import (
+    CommitsQuery,
+    PartQuery,
+    ReadQuery,
+    SearchQuery,
+    WriteQuery,
+)
+from polyshare.integrations.huggingface.handlers.reading import (
+    can_read,
+    can_write,
+    info,
+    paths_info,
+    resolve,
+    tree,
+    whoami,
+)
+from polyshare.integrations.huggingface.handlers.searching import search
+from polyshare.integrations.huggingface.handlers.uploading import (
     PARTS,
     admit_part,
     commit,
@@ -25,6 +38,7 @@ from polyshare.web.hub.uploading import (
     validate_yaml,
     verify,
 )
+from polyshare.operations.access import organisation_of
 from polyshare.web.route import Answer, Call, Content, Route
 
 

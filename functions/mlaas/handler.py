@@ -7,13 +7,12 @@ from collections.abc import Iterator
 from typing import Annotated, Any
 from urllib.parse import quote
 
-from polyshare.api import mlaas as bodies
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid
-from polyshare.operations import mlaas as operations
+from polyshare.integrations.mlaas import bodies, operations
+from polyshare.integrations.mlaas.function import BasicAuthFunction
 from polyshare.operations.reading.content import archive, open_content, read
 from polyshare.web.files.form import form_parts
-from polyshare.web.function import BasicAuthFunction
 from polyshare.web.query import Query, documented
 from polyshare.web.route import Answer, Call, Content, Route
 

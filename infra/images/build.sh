@@ -52,7 +52,7 @@ if [ $target = functions ]; then
   # Remove botocore's data for unused AWS services, which saves 27 MB.
   [ "$image" = serve ] || find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
 fi
-[[ $image != functions && $image != page ]] || python -m polyshare.web.pages.runtime "$context" >/dev/null
+[[ $image != functions && $image != page ]] || python -m polyshare.page.runtime "$context" >/dev/null
 # Remove files that differ between machines.
 find "$context/app" \( -name direct_url.json -o -name uv_cache.json -o -name REQUESTED -o -name INSTALLER -o -name '.lock' \) -delete
 find "$context/app" -type d -name __pycache__ -prune -exec rm -rf {} +

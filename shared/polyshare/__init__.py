@@ -25,7 +25,7 @@ from polyshare.errors import (
 if TYPE_CHECKING:
     from polyshare.client import Client
     from polyshare.client.asynchronous import AsyncClient
-    from polyshare.client.serving.model import Model, load
+    from polyshare.serving.model import Model, load
 
 __all__ = [
     "AsyncClient",

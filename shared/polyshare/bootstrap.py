@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from polyshare.api import InboxCredentials
+from polyshare.auth.request_counter import RequestCounter
+from polyshare.auth.tokens import Authenticator, Issuer
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.relay import Relay, gather
 from polyshare.context import Ports
@@ -26,8 +28,6 @@ from polyshare.settings import Settings
 from polyshare.store.disk import free_bytes
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
-from polyshare.web.access.auth import Authenticator, Issuer
-from polyshare.web.access.request_counter import RequestCounter
 
 if TYPE_CHECKING:
     from polyshare.domain.job import Runner

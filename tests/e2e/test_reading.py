@@ -11,9 +11,9 @@ import fsspec
 import pandas
 import pytest
 
-from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Invalid
+from polyshare.integrations.fsspec.filesystem import FileSystem
 from tests.support.machine import Machine
 
 pytestmark = pytest.mark.slow

@@ -5,8 +5,8 @@ import pytest
 import yaml
 
 from polyshare import Client
-from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.errors import Conflict, NotFound
+from polyshare.integrations.fsspec.filesystem import FileSystem
 from tests.support.parcels import HEADER, changed, parcels, text, write
 from tests.support.translation.workshop import run
 

@@ -10,10 +10,10 @@ import httpx
 import pytest
 
 from polyshare import Client
-from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, PolyshareError
+from polyshare.integrations.fsspec.filesystem import FileSystem
 from tests.support import releases
 from tests.support.machine import Machine
 from tests.support.traffic import counting

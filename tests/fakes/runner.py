@@ -12,12 +12,12 @@ from collections.abc import Callable, Collection, Mapping
 from io import BytesIO
 from typing import Any, Protocol
 
+from polyshare.domain.channels import channel_files
 from polyshare.domain.hashing import digest_bytes, hash_bytes, part_count, part_range
 from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.domain.listing import Dropped, Listing, read
 from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, Mismatch, PolyshareError
-from polyshare.jobs.channels import channel_files
 from polyshare.jobs.record import Record
 from polyshare.sandbox.limits import Limits
 from tests.fakes.evaluator import evaluate

@@ -183,7 +183,7 @@ register_dataset POST /{id}/urls
 register_dataset POST /{id}/confirm
 register_model POST /{id}/urls
 register_model POST /{id}/confirm
-# Aliases, for those who can both use and govern a version: see tests/unit/operations/hub/test_refs.py.
+# Aliases, for those who can both use and govern a version: see tests/unit/integrations/huggingface/test_refs.py.
 hf POST /api/{kind}/{org}/{name}/tag/{revision}
 hf DELETE /api/{kind}/{org}/{name}/tag/{revision}
 # No asset. Events are tested in tests/unit/operations/webhooks.

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.auth.tokens import Authenticator
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.tables import metadata
 from polyshare.context import Ports
@@ -20,7 +21,6 @@ from polyshare.events import ROUTES, SWEEP_DUE, Event
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Signed
 from polyshare.store.inbox import StoreInbox
-from polyshare.web.access.auth import Authenticator
 from tests.fakes.runner import FakeRunner
 from tests.fakes.store import MemoryStore
 from tests.simulation.faults import (

@@ -17,10 +17,10 @@ from joserfc import jwt
 from joserfc.jwk import ECKey, KeySet
 
 from polyshare.api import InboxCredentials
+from polyshare.auth.tokens import AUDIENCE, Authenticator, Issuer
 from polyshare.catalogue import tables
 from polyshare.domain.assets import Caller
 from polyshare.events import ROUTES, Event
-from polyshare.web.access.auth import AUDIENCE, Authenticator, Issuer
 from tests.support.paths import ROOT
 from tests.support.world import ALICE, World, permitted
 

@@ -16,6 +16,7 @@ from typing import Any, NoReturn
 import pytest
 import sqlalchemy as sa
 
+from polyshare.auth.tokens import Authenticator
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import assets, outbox, stages, writes
 from polyshare.context import Ports
@@ -31,7 +32,6 @@ from polyshare.ledger.record import Record, asset_address
 from polyshare.ledger.rpc import Nodes, Rpc
 from polyshare.ports import Attestation, Entry, Ledger, Register, Result, Revocation, TrustRoot
 from polyshare.settings import Settings
-from polyshare.web.access.auth import Authenticator
 
 _SETTINGS = Settings(
     database="sqlite://",

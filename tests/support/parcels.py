@@ -13,7 +13,7 @@ import pyarrow.parquet
 from PIL import Image, ImageDraw
 
 from polyshare.data.training.dataset import Dataset
-from polyshare.jobs.channels import channel_files
+from polyshare.domain.channels import channel_files
 
 HEADER = ["town", "shipped", "weight", "price", "late"]
 TOWNS = ("Ashby", "Brook End", "Köln")

@@ -17,8 +17,8 @@ import httpx
 from joserfc import jwt
 from joserfc.jwk import ECKey, KeySet
 
+from polyshare.auth.tokens import AUDIENCE
 from polyshare.events import ASSET_REGISTERED, Event
-from polyshare.web.access.auth import AUDIENCE
 from tests.support.http_server import free_port
 
 ISSUER, TOKEN = "https://issuer.example.org", "the-platforms-own-token"

@@ -14,8 +14,8 @@ import httpx
 import numpy as np
 
 from polyshare.client.profile import save_profile
+from polyshare.serving.server.app import Application
 from polyshare.telemetry.opentelemetry import Telemetry
-from polyshare.web.serving.app import Application
 from tests.support.parcels import HEADER, parcels
 from tests.support.paths import VECTORS
 from tests.support.vouched_registry import vouched_registry

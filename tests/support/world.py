@@ -17,6 +17,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare import api
+from polyshare.auth.tokens import Authenticator
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.tables import stages
 from polyshare.context import Ports
@@ -28,7 +29,6 @@ from polyshare.ledger.record import trust_root_document
 from polyshare.ports import Bucket, Ledger, Signed, Store
 from polyshare.settings import Settings
 from polyshare.store.inbox import StoreInbox
-from polyshare.web.access.auth import Authenticator
 from polyshare.web.function import Function
 from polyshare.web.query import read_query
 from polyshare.web.route import Call

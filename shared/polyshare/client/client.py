@@ -36,10 +36,10 @@ if TYPE_CHECKING:
     from polyshare.client.files.fetch import Fetched
     from polyshare.client.files.reader import File
     from polyshare.client.local.trial import Trial
-    from polyshare.client.serving.model import Model
     from polyshare.domain.changes import Changes
     from polyshare.domain.listing import Listed, Listing
     from polyshare.inference import Answers
+    from polyshare.serving.model import Model
     from polyshare.translation.certificate import Certificate
     from polyshare.verify import ProofSource, Report
 
@@ -698,8 +698,8 @@ class Client:
             threads: For one prediction. Default: one for each core.
             allow_revoked: Accept revoked sources, but no revoked model.
         """
-        from polyshare.client.serving.copies import Policy
-        from polyshare.client.serving.model import Hardware, load_from
+        from polyshare.client.copies import Policy
+        from polyshare.serving.model import Hardware, load_from
 
         hardware = Hardware(provider, options or {}, allow_cpu, threads)
         return load_from(self._connection, model, Policy(max_age, allow_revoked), hardware)

@@ -16,9 +16,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
-from polyshare.jobs.channels import CODE, PACKAGES
 from polyshare.jobs.launcher import install
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run

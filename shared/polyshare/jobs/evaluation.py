@@ -10,11 +10,11 @@ from typing import Any
 import msgspec
 
 from polyshare.api import Scoring
+from polyshare.domain.channels import TEST, TRAINED, TRANSLATION
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
 from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE, SEEN_ROWS
 from polyshare.errors import Invalid, printable
-from polyshare.jobs.channels import TEST, TRAINED, TRANSLATION
 from polyshare.jobs.contract import Layout
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run

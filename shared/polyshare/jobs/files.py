@@ -14,12 +14,12 @@ from itertools import groupby, islice
 from pathlib import Path
 from typing import Any, TypeVar
 
+from polyshare.domain.channels import channel_files, shadowed
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.domain.listing import Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest, pack_path
 from polyshare.errors import Mismatch
 from polyshare.jobs import outputs, results
-from polyshare.jobs.channels import channel_files, shadowed
 from polyshare.jobs.contract import Layout
 from polyshare.jobs.remote import MOST_URLS, Remote, Signed
 from polyshare.transport.pool import Transfers, batches

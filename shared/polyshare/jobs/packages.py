@@ -12,9 +12,9 @@ import msgspec
 
 from polyshare.api import Environment
 from polyshare.domain import decoding
+from polyshare.domain.channels import PACKAGES
 from polyshare.errors import Invalid, NotFound
 from polyshare.jobs import outputs, requirements
-from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.contract import Layout
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.sandbox import environment

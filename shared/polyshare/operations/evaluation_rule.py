@@ -10,7 +10,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, evaluation_grants, parents
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind
-from polyshare.jobs.channels import TEST, TRANSLATION
+from polyshare.domain.channels import TEST, TRANSLATION
 from polyshare.operations.rule import PARTNER, REQUESTED_BY, governable, meets, readable
 
 Condition = sa.ColumnElement[bool]

@@ -28,7 +28,7 @@ DOCUMENT = openapi.document()
 EXAMPLES = [
     (function, path.stem)
     for function in openapi.API
-    if function != "mlaas"  # covered by tests/unit/operations/test_mlaas.py
+    if function != "mlaas"  # covered by tests/unit/integrations/mlaas/test_operations.py
     for path in sorted((openapi.REQUESTS / function).iterdir())
 ]
 ROUTES = {

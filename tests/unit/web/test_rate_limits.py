@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from polyshare.auth.request_counter import RequestCounter
 from polyshare.events import SWEEP_DUE, Event
-from polyshare.web.access.request_counter import RequestCounter
 from tests.support.http_world import HttpWorld
 from tests.support.world import ALICE, BOB
 

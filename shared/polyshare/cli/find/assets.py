@@ -142,7 +142,7 @@ def _list_files(out: Output, ref: str) -> None:
 
 
 def _print_manifest(out: Output, ref: str) -> None:
-    from polyshare.client.integrations.export import manifest
+    from polyshare.integrations.exports.formats import manifest
 
     with out.client() as client:
         text = manifest(client, ref)

@@ -301,7 +301,7 @@ def import_model(
     }
     with out.client() as client:
         if str(path).startswith("mlflow://"):
-            from polyshare.client.integrations.mlflow_import import import_versions
+            from polyshare.integrations.mlflow.importing import import_versions
 
             versions = []
             for one in import_versions(client, str(path), **options):

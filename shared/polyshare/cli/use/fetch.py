@@ -11,8 +11,15 @@ import click
 from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
-from polyshare.cli.use.follow import FOLLOW_OPTIONS, Follow, configure_logs, refuse_given, watch_link, with_follow
 from polyshare.errors import Conflict
+from polyshare.serving.commands.follow import (
+    FOLLOW_OPTIONS,
+    Follow,
+    configure_logs,
+    refuse_given,
+    watch_link,
+    with_follow,
+)
 
 if TYPE_CHECKING:
     from polyshare.api import AssetDocument

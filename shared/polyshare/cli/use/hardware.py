@@ -260,7 +260,7 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
 
 def _fetched_translation(out: Output, folder: Path) -> Path:
     """The ONNX file in a folder from `fetch --onnx`, which is verified without a network."""
-    from polyshare.client.serving.copies import Policy, required, verified
+    from polyshare.client.copies import Policy, required, verified
 
     copy = verified(folder, required(pinned()), Policy(allow_revoked=True))
     _warn_of_sources(out, copy.version, copy.revoked_sources)

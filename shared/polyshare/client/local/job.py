@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument
+from polyshare.domain.channels import channel_files
 from polyshare.domain.manifest import LIST
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Mismatch
 from polyshare.jobs import contract
-from polyshare.jobs.channels import channel_files
 from polyshare.jobs.record import checkpoints_of
 from polyshare.jobs.saved import checkpoints_root
 from polyshare.sandbox import gpus

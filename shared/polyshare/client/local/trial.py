@@ -17,11 +17,11 @@ from polyshare.client.registration.training import Plan
 from polyshare.client.registration.training_packages import replace_packages
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
+from polyshare.domain.channels import PACKAGES, check_channels
 from polyshare.domain.log_tail import Follower
 from polyshare.domain.saved import SAVED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, outputs, packages, results, saved, sizing
-from polyshare.jobs.channels import PACKAGES, check_channels
 from polyshare.sandbox import environment, machine
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared

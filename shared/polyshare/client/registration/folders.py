@@ -12,7 +12,6 @@ from polyshare import api
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.files.next_version import Edited
-from polyshare.client.origins import download, hub
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
@@ -21,6 +20,8 @@ from polyshare.disk.folder import Source
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.selection import Selection
+from polyshare.integrations import origins as download
+from polyshare.integrations.huggingface import origin as hub
 
 
 def add_dataset(

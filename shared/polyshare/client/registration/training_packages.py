@@ -20,9 +20,9 @@ from polyshare.disk.folder import Source
 from polyshare.disk.hashing import hash_file
 from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.assets import Visibility
+from polyshare.domain.channels import PACKAGES
 from polyshare.errors import Invalid
 from polyshare.jobs import requirements
-from polyshare.jobs.channels import PACKAGES
 
 _REQUIREMENTS = re.compile(r".*(requirements|constraints).*\.(txt|in)", re.IGNORECASE)
 

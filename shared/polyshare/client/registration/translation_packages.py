@@ -12,10 +12,10 @@ from polyshare.client.reading import list_files, open_file
 from polyshare.client.registration.package_dataset import register_packages
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, Visibility
+from polyshare.domain.channels import PACKAGES
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.jobs import requirements
-from polyshare.jobs.channels import PACKAGES
 from polyshare.pickles import versions
 from polyshare.translation import excerpts, translators
 

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any
 from polyshare.api import AssetDocument, Repeated
 from polyshare.client.local.job import LocalJob, local_job
 from polyshare.domain.assets import Kind
+from polyshare.domain.channels import TRAINED
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, evaluation, outputs
-from polyshare.jobs.channels import TRAINED
 from polyshare.jobs.record import START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits

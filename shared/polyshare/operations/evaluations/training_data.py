@@ -9,7 +9,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.domain.assets import Caller, Kind
-from polyshare.jobs.channels import TEST
+from polyshare.domain.channels import TEST
 from polyshare.operations.rule import models_of, readable
 
 _HELD_OUT = TEST, "validation"  # the channels that a training doesn't learn from

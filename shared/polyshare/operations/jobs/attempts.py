@@ -14,10 +14,10 @@ from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State
+from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job import Job as Attempt
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
-from polyshare.jobs.channels import PACKAGES
 from polyshare.jobs.sizing import fit
 from polyshare.operations.evaluation_rule import partner_of_evaluation
 from polyshare.operations.jobs.requests import readable_inputs

@@ -22,12 +22,12 @@ from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action, Kind, State, Visibility
+from polyshare.domain.channels import CODE, channel_files, shadowed
 from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.jobs import evaluation
-from polyshare.jobs.channels import CODE, channel_files, shadowed
 from polyshare.operations.access import note_reader, requester
 from polyshare.operations.evaluation_rule import evaluable, partner_of_evaluation
 from polyshare.operations.jobs import checkpoints

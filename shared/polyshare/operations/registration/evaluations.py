@@ -19,10 +19,10 @@ from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
+from polyshare.domain.channels import TEST, TRAINED, TRANSLATION
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
-from polyshare.jobs.channels import TEST, TRAINED, TRANSLATION
 from polyshare.operations.access import chosen_translation, note, organisation_of
 from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable

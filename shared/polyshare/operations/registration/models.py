@@ -16,12 +16,12 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
+from polyshare.domain.channels import check_channels
 from polyshare.domain.metadata import check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_program
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Invalid, PolyshareError
-from polyshare.jobs.channels import check_channels
 from polyshare.jobs.contract import CHECKPOINTS, REVISION
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (

@@ -20,10 +20,10 @@ from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role, State
+from polyshare.domain.channels import PACKAGES
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Erased, Invalid
-from polyshare.jobs.channels import PACKAGES
 from polyshare.operations.access import organisation_of, partner_of, requester
 from polyshare.operations.evaluations.requirements import check_new_translation
 from polyshare.operations.registration import job_limits

@@ -9,10 +9,10 @@ import uuid
 from typing import TYPE_CHECKING
 
 from polyshare import events
+from polyshare.auth.tokens import is_secret
 from polyshare.disk.private_files import read_secret
 from polyshare.operations.inbox.sources import completed_by
 from polyshare.settings import Settings
-from polyshare.web.access.auth import is_secret
 
 if TYPE_CHECKING:
     from starlette.routing import Route

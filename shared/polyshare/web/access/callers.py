@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import partial
 
+from polyshare.auth.tokens import is_secret
 from polyshare.context import Ports
 from polyshare.disk.private_files import read_secret
 from polyshare.domain.assets import Caller
@@ -13,7 +14,6 @@ from polyshare.errors import (
     Unauthenticated,
 )
 from polyshare.operations.governance import tokens
-from polyshare.web.access.auth import is_secret
 
 
 def caller_of(ports: Ports, authorization: str | None, now: float) -> Caller:

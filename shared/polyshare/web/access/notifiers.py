@@ -7,10 +7,10 @@ import json
 from collections.abc import Mapping
 from functools import lru_cache
 
+from polyshare.auth.tokens import Authenticator, Issuer, bearer_of_basic
 from polyshare.context import Ports
 from polyshare.errors import Unauthenticated
 from polyshare.settings import function_url
-from polyshare.web.access.auth import Authenticator, Issuer, bearer_of_basic
 from polyshare.web.access.callers import check_platform
 
 

@@ -8,10 +8,10 @@ from contextlib import contextmanager
 
 from starlette.requests import Request
 
+from polyshare.auth.request_counter import WINDOW_SECONDS
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.errors import TooManyRequests, Unauthenticated
-from polyshare.web.access.request_counter import WINDOW_SECONDS
 from polyshare.web.route import Route
 
 

@@ -21,12 +21,12 @@ from polyshare.cli.use.hardware import _runnable
 from polyshare.client import Client
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch
-from polyshare.client.integrations.export import manifest
 from polyshare.disk import packs
 from polyshare.disk.folder import hash_sources, pack
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.listing import Listed, Listing
+from polyshare.integrations.exports.formats import manifest
 from polyshare.ledger.record import trust_root_document
 from polyshare.transport.connections import Connections
 from polyshare.transport.transfer import ATTEMPTS

@@ -16,10 +16,10 @@ import sqlalchemy as sa
 from polyshare import api
 from polyshare.catalogue.tables import aliases
 from polyshare.client import Client
-from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.client.proofs import documents, ledger
 from polyshare.client.trust.audit import audit
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, Undecided
+from polyshare.integrations.fsspec.filesystem import FileSystem
 from polyshare.ledger.moves import KIND, move_record
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import Register

@@ -7,9 +7,9 @@ import sqlalchemy as sa
 
 from polyshare.catalogue import search
 from polyshare.catalogue.tables import assets, audit, jobs, parents
+from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job import RunState
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.jobs.channels import PACKAGES
 from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.status import status
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, World

@@ -7,11 +7,11 @@ from email.utils import formatdate
 import pytest
 import sqlalchemy as sa
 
+from polyshare.auth.tokens import Authenticator, Issuer
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import audit, deliveries, webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
-from polyshare.web.access.auth import Authenticator, Issuer
 from tests.support.http_world import ISSUER, HttpWorld
 from tests.support.receiver import receiving
 from tests.support.world import ADMIN, ALICE, BOB, CAROL, READER

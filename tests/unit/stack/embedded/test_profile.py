@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from polyshare.auth.tokens import Authenticator, Issuer
 from polyshare.cli.start.access import login
 from polyshare.client import Client
 from polyshare.client.profile import save_profile
@@ -18,7 +19,6 @@ from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
-from polyshare.web.access.auth import Authenticator, Issuer
 from tests.support.http_server import QuietHandler, listening
 
 ISSUER = "http://127.0.0.1:8080/issuer"

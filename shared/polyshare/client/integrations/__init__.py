@@ -1,1 +1,0 @@
-"""Other tools: MLflow, fsspec, and exported formats."""

@@ -1,0 +1,1 @@
+"""The file system polyshare://, which fsspec loads by an entry point."""

@@ -1,0 +1,69 @@
+"""Creates repositories, and finds the version that the next commit changes."""
+
+from __future__ import annotations
+
+from polyshare.catalogue.assets import Asset
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller, Kind, Visibility, check_name
+from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.integrations.huggingface.operations.repositories import (
+    Contents,
+    Repository,
+    RevisionNotFound,
+    find,
+    kinds,
+)
+from polyshare.operations.access import organisation_of
+from polyshare.operations.registration.reserve import looks_like_an_id, reserve, reserved_name
+
+REGISTERED_AS = {"models": Kind.IMPORTED_MODEL, "datasets": Kind.DATASET}
+
+
+def create(
+    ports: Ports, caller: Caller, kind: str, organisation: str | None, name: str, visibility: Visibility
+) -> tuple[str, bool]:
+    """Reserve a name for the first commit. Returns the name with its organisation, and False if it exists.
+
+    Raises Invalid if it is the name of another kind of asset: to these clients, a conflict means that it exists.
+    """
+    kinds(kind)
+    organisation = organisation_of(caller, organisation)
+    full = f"{organisation}/{check_name(name)}"
+    try:
+        find(ports, caller, kind, full)
+    except RevisionNotFound:
+        pass
+    except NotFound:
+        try:
+            reserve(ports, caller, REGISTERED_AS[kind], organisation, name=name, visibility=visibility)
+        except Conflict as error:
+            raise Invalid(error.message) from error
+        return full, True
+    return full, False
+
+
+def newest(ports: Ports, caller: Caller, kind: str, name: str) -> Repository:
+    """The version that a commit changes. It has no files if the name is only reserved, or no version is usable.
+
+    Raises NotFound, and Forbidden if the caller can't register a version.
+    """
+    organisation, _, short = name.partition("/")
+    organisation_of(caller, organisation)
+    if looks_like_an_id(short):
+        raise Invalid(f"{name} is a single version, which can't change: commit to {organisation}/NAME instead")
+    try:
+        return find(ports, caller, kind, name)
+    except RevisionNotFound:
+        reserved = reservation(ports, caller, kind, name, None)
+        return Repository(reserved, Contents(reserved.id))
+
+
+def reservation(ports: Ports, caller: Caller, kind: str, name: str, visibility: Visibility | None) -> Asset:
+    """The caller's reservation for the next version, which is made if there is none."""
+    organisation, _, short = name.partition("/")
+    found = reserved_name(ports, caller, organisation, short)
+    if found is None:
+        reserve(ports, caller, REGISTERED_AS[kind], organisation, name=short, visibility=visibility)
+        found = reserved_name(ports, caller, organisation, short)
+    assert found is not None
+    return found

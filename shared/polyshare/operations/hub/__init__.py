@@ -1,1 +1,0 @@
-"""The registry as a Hugging Face Hub. `web.hub` has the handlers."""

@@ -1,1 +1,0 @@
-"""Signing in to the web page. `web.pages` has the page itself."""

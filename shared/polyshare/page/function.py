@@ -1,0 +1,58 @@
+"""A function for browsers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+
+from starlette.requests import Request
+from starlette.responses import Response
+
+from polyshare.errors import PolyshareError
+from polyshare.page import rendering
+from polyshare.page.answers import File, Page, Redirect
+from polyshare.page.sign_in import sessions
+from polyshare.page.visitors import COOKIE, cookie
+from polyshare.web.function import ApiFunction
+from polyshare.web.function.core import ports_of
+from polyshare.web.problems import retry_headers
+from polyshare.web.query import Query, read_query
+from polyshare.web.request import (
+    json_or_form_body,
+)
+from polyshare.web.route import Answer, Route
+from polyshare.web.threads import in_thread
+
+
+class PageFunction(ApiFunction):
+    """Accepts the cookie of a session and forms, and answers with pages, also for errors."""
+
+    async def authorization(self, request: Request, headers: Mapping[str, str]) -> str | None:
+        ports = ports_of(request)
+        request.state.issuer = bool(ports.settings.oidc_client)  # a page then offers to sign in there
+        if "authorization" in headers:
+            return headers["authorization"]
+        token = cookie(headers, COOKIE)  # cookies of earlier releases have the token itself
+        if token.startswith(sessions.PREFIX):
+            token = await in_thread(partial(sessions.token_of, ports, token))
+        return f"Bearer {token}" if token else None
+
+    def query(self, request: Request, route: Route) -> Query:
+        """Browsers also send the empty fields of a form."""
+        return read_query(route.query, request.query_params.multi_items(), allow_empty=True)
+
+    def body_as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:
+        return json_or_form_body(body, headers)
+
+    async def render(self, request: Request, answer: Answer) -> Response:
+        if not isinstance(answer.body, Page | Redirect | File):
+            return await super().render(request, answer)
+        response: Response = await in_thread(partial(rendering.respond, request, answer.body, answer.status))
+        return response
+
+    def refuse(self, request: Request, error: PolyshareError) -> Response:
+        if "text/html" not in request.headers.get("accept", ""):
+            return super().refuse(request, error)
+        response = rendering.refuse(request, error)
+        response.headers.update(retry_headers(error))
+        return response

@@ -1,0 +1,1 @@
+"""The handlers of the function page. `page.rendering` renders their answers."""

@@ -1,0 +1,215 @@
+"""An asset's page and its tabs."""
+
+from __future__ import annotations
+
+from contextlib import closing, suppress
+from itertools import islice
+from typing import Annotated, Any
+
+from msgspec import Meta
+
+from polyshare import api
+from polyshare.domain.metadata import Metadata
+from polyshare.domain.selection import few
+from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
+from polyshare.operations.evaluations.leaderboard import leaderboard
+from polyshare.operations.evaluations.views import evaluations
+from polyshare.operations.governance import govern
+from polyshare.operations.reading.content import each_file
+from polyshare.operations.reading.evaluation import evaluation as evaluation_of
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.operations.reading.lineage import children, lacks_ancestors
+from polyshare.operations.reading.listing import listing
+from polyshare.operations.reading.overview import summaries
+from polyshare.operations.reading.status import status as status_of
+from polyshare.page import formats
+from polyshare.page.answers import Page
+from polyshare.page.views import charts, sections, trial
+from polyshare.page.visitors import wants_json
+from polyshare.pickles import recognition
+from polyshare.verify.document import content_of, data_report, facts, files_of, scored_on
+from polyshare.web.query import Query
+from polyshare.web.route import Answer, Call
+
+_TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "lineage", "settings")
+_FILES, _CURVES = 100, 12  # on one page
+_LOG, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes that are read, characters that are shown
+
+
+class AssetQuery(Query, frozen=True):
+    """The tab; the metric of the leaderboard; and the part, the filter and the first row of the files."""
+
+    tab: str = ""
+    sort: str = ""
+    part: str = ""
+    q: str = ""
+    start: Annotated[int, Meta(ge=0, le=10**8)] = 0
+
+
+def asset(call: Call) -> Answer:
+    """An asset's state and headline metrics, and one of its tabs."""
+    ports, caller = call.ports, call.caller
+    status = status_of(ports, caller, call.path["ref"])
+    values: dict[str, Any] = {"status": status, "document": None, "problem": "", "grants": None, "signer": None}
+    values |= {"title": formats.label(status), "summary": summaries(ports, [status])[status.id]}
+    with suppress(Forbidden, NotFound):
+        values["grants"] = govern.list_grants(ports, caller, status.id)
+    try:
+        document = document_of(ports, caller, status.id)
+    except (Conflict, Erased) as error:
+        document, values["problem"] = None, error.message
+    tabs = _tabs(status, document, governs=values["grants"] is not None)
+    tab = _chosen_tab(call.query.tab, tabs, document)
+    shown = _TABS if wants_json(call.headers) else (tab,)
+    values |= {"tabs": tabs, "tab": tab}
+    if "training" in shown:
+        values |= _training(call, status)
+    if document is not None:
+        values |= _registered(call, status, document)
+        if "card" in shown:
+            values |= _card(call, document)
+        if "onnx" in shown:
+            values |= _onnx(call, document, values["translation"])
+        if tab == "scores":
+            values |= _scores(call, status)
+        if tab == "leaderboard":
+            values |= _leaderboard(call, status)
+        if tab == "files":
+            values |= _files(call, document)
+    return Answer(200, Page("asset.html", values))
+
+
+def progress(call: Call) -> Answer:
+    """The part of an asset's page that changes while its job runs."""
+    status = status_of(call.ports, call.caller, call.path["ref"])
+    return Answer(200, Page("progress.html", {"status": status, **_training(call, status)}))
+
+
+def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bool) -> list[str]:
+    is_evaluation = status.kind == "evaluation"
+    has_files = document is not None and bool(files_of(document))
+    offered = {
+        "card": document is not None,
+        "files": document is not None,
+        "training": status.kind in ("model", "translation", "evaluation") or not status.finished or document is None,
+        "onnx": has_files and status.kind != "dataset" and not is_evaluation,
+        "scores": has_files and status.kind != "dataset",
+        "leaderboard": document is not None and status.kind == "dataset",
+        "lineage": document is not None,
+        "settings": governs and not status.erased,
+    }
+    return [tab for tab in _TABS if offered[tab]]
+
+
+def _chosen_tab(wanted: str, tabs: list[str], document: api.AssetDocument | None) -> str:
+    """The wanted tab if the asset has it. An asset without files opens with its training. Raises Invalid."""
+    if wanted and wanted not in _TABS:
+        raise Invalid(f"unknown tab {wanted[:50]!r}; supported: {', '.join(_TABS)}")
+    if wanted in tabs:
+        return wanted
+    has_files = document is not None and files_of(document)
+    if "training" in tabs and not has_files:
+        return "training"
+    if document is not None and document.kind == "evaluation":
+        return "scores"
+    return tabs[0]
+
+
+def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
+    with call.ports.catalogue.reading() as connection:
+        made_from_it, has_more_children = children(connection, call.caller, status.id, call.ports.clock.now())
+    versions = api.Listing([], None)
+    if status.name:
+        versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name)
+    translation = next(
+        (one for one in made_from_it if one.id == status.translation and one.state == "translated"), None
+    )
+    sealed = Metadata.from_json((document.result or document).metadata).values() if content_of(document) else {}
+    return {
+        "document": document,
+        "title": formats.label(document, document.lineage),
+        "signer": sections.signer(document),
+        "facts": sections.described(document),
+        "data_report": data_report(document),
+        "scored_on": scored_on(document),
+        "files": files_of(document)[:_FILES],
+        "pickles": few(recognition.by_name(file.path for file in files_of(document))),
+        "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
+        "generations": sections.generations(document.lineage, document.address),
+        "children": made_from_it,
+        "has_more_children": has_more_children,
+        "has_more_ancestors": lacks_ancestors(document.lineage),
+        "versions": versions.assets,
+        "has_more_versions": versions.cursor is not None,
+        "version_summaries": summaries(call.ports, versions.assets),
+        "translation": translation,
+        "runnable": status if trial.model_of(document) else translation,
+    }
+
+
+def _card(call: Call, document: api.AssetDocument) -> dict[str, Any]:
+    preview = sections.preview(call.ports, call.caller, document)
+    if preview.card or preview.table:
+        note_read(call.ports, call.caller, document.id)
+    return {"preview": preview}
+
+
+def _files(call: Call, document: api.AssetDocument) -> dict[str, Any]:
+    """One page of the files whose paths have the text `q`."""
+    parts = [part for part in ("main", "source", "report") if files_of(document, part)] or ["main"]
+    query: AssetQuery = call.query
+    part = query.part if query.part in parts else parts[0]
+    text, start = query.q, query.start
+    with closing(each_file(call.ports, call.caller, document.id, part)) as files:
+        matching = (file for file, _ in files if text.lower() in file.path.lower())
+        found = list(islice(matching, start, start + _FILES + 1))
+    following = start + _FILES if found[_FILES:] else 0
+    return {"parts": parts, "part": part, "filter": text, "listed": found[:_FILES], "following": following}
+
+
+def _onnx(call: Call, document: api.AssetDocument, translation: api.Relative | None) -> dict[str, Any]:
+    """The agreement of a translation, or of a model's translation."""
+    values = {"agreement": sections.agreement(call.ports, call.caller, document), "onnx_facts": facts(document)}
+    if translation is not None and translation.id is not None:
+        with suppress(Erased):
+            found = document_of(call.ports, call.caller, translation.id)
+            values = {"agreement": sections.agreement(call.ports, call.caller, found), "onnx_facts": facts(found)}
+    return values
+
+
+def _scores(call: Call, status: api.Status) -> dict[str, Any]:
+    """The details of an evaluation, or the evaluations of a model."""
+    if status.kind == "evaluation":
+        return {"scored": evaluation_of(call.ports, call.caller, status.id)}
+    return {"evaluations": evaluations(call.ports, call.caller, status.id)}
+
+
+def _leaderboard(call: Call, status: api.Status) -> dict[str, Any]:
+    """The rankings, and the evaluations without a place in them, such as those of a partner's models."""
+    found = leaderboard(call.ports, call.caller, status.id, call.query.sort)
+    ranked = {place.evaluation.id for ranking in found.rankings for place in ranking.places}
+    listed = evaluations(call.ports, call.caller, status.id).evaluations
+    return {"leaderboard": found, "unranked": [one for one in listed if one.id not in ranked]}
+
+
+def _training(call: Call, status: api.Status) -> dict[str, Any]:
+    def report(path: str) -> bytes:
+        with suppress(PolyshareError):  # such as an erased or missing file
+            return read_file(call.ports, call.caller, status.id, path, part="report", limit=_LOG)
+        return b""
+
+    whole, evaluation = b"", b""
+    if status.finished and status.report:
+        whole, evaluation = report("run.log"), report("evaluation.json")
+    log = whole.decode(errors="replace") or status.log_tail
+    curves = charts.curves(log)
+    return {
+        "curves": curves[:_CURVES],
+        "other_curves": len(curves[_CURVES:]),
+        "are_curves_cut": len(whole) == _LOG,
+        "evaluation": charts.evaluation(evaluation) if evaluation else None,
+        "log": (status.log_tail if len(whole) == _LOG else log)[-_LOG_SHOWN:],
+        "has_log_file": bool(whole),
+        "is_log_whole": 0 < len(whole) <= _LOG_SHOWN,
+    }

@@ -1,0 +1,144 @@
+"""The list of assets, and their comparison."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any
+from urllib.parse import urlencode
+
+from msgspec import Meta
+
+from polyshare import api
+from polyshare.errors import Invalid
+from polyshare.integrations.mlaas.operations import at_address
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.listing import KINDS, listing
+from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
+from polyshare.operations.registration.reserve import looks_like_an_id
+from polyshare.page import formats
+from polyshare.page.answers import Page, Redirect, path_of
+from polyshare.page.views import sections
+from polyshare.page.views.differences import difference
+from polyshare.page.visitors import wants_json
+from polyshare.verify.document import side_by_side, training_of
+from polyshare.web.query import Query
+from polyshare.web.route import Answer, Call
+
+_ROWS, _METRICS, _MOST_COMPARED = 50, 4, 8
+
+
+class HomeQuery(Query, frozen=True):
+    q: str = ""
+    kind: str = ""
+    state: str = ""
+    versions: str = ""
+    sort: str = ""
+    cursor: str = ""
+    start: Annotated[int, Meta(ge=0, le=10_000)] = 0
+
+    def choices(self) -> dict[str, str]:
+        """The parameters that links to other pages of this list keep."""
+        choices = {"q": self.q, "kind": self.kind, "state": self.state, "versions": self.versions, "sort": self.sort}
+        return {name: value for name, value in choices.items() if value}
+
+
+class CompareQuery(Query, frozen=True):
+    refs: str = ""  # comma-separated
+
+
+def home(call: Call) -> Answer:
+    """Search the assets that the caller can read."""
+    query: HomeQuery = call.query
+    text = query.q.strip()
+    if looks_like_an_id(text):
+        return Answer(303, Redirect(path_of(text)))
+    if re.fullmatch("0x[0-9a-fA-F]{40}", text):
+        return Answer(303, Redirect(path_of(at_address(call.ports, call.caller, text).id)))
+    found = _search(call, text, query)
+    known = summaries(call.ports, found.assets)
+    values = {
+        "found": found,
+        "words": query.q,
+        "kind": query.kind,
+        "kinds": KINDS,
+        "states": list(STATES),
+        "chosen": query.choices(),
+        "next_page": _next_page(found, query.start),
+        "summaries": known,
+        "columns": _columns(found.assets, known),
+    }
+    return Answer(200, Page("home.html", values))
+
+
+def choose(call: Call) -> Answer:
+    """Compare the assets that are ticked in a list, the oldest first: UUIDs begin with their time."""
+    refs = call.body.get("refs", [])
+    joined = refs if isinstance(refs, str) else ",".join(sorted(refs))
+    return Answer(303, Redirect("/compare?" + urlencode({"refs": joined})))
+
+
+def compare(call: Call) -> Answer:
+    """Assets side by side, and the differences of their code or files from those of the first."""
+    references = [ref for ref in call.query.refs.split(",") if ref]
+    if len(references) > _MOST_COMPARED:
+        raise Invalid(f"{len(references)} assets are too many to compare: choose up to {_MOST_COMPARED}")
+    documents = [document_of(call.ports, call.caller, ref) for ref in references]
+    columns = [sections.described(document) | _job(document) for document in documents]
+    rows = side_by_side(columns)
+    part = "source" if any(one.kind == "model" for one in documents) else "main"
+    differences = [difference(call.ports, call.caller, documents[0].id, one.id, part) for one in documents[1:]]
+    shown = {"documents": documents, "rows": rows, "part": part, "differences": differences}
+    return Answer(200, Page("compare.html", shown))
+
+
+def _job(document: api.AssetDocument) -> dict[str, Any]:
+    """What else can explain a difference between two trainings."""
+    if document.kind != "model":
+        return {}
+    job = training_of(document)
+    program = job["program"] if document.source else "built-in"
+    return {"environment digest": job["image"].rpartition(":")[2][:12], "program": program, "GPUs": job.get("gpus", 0)}
+
+
+def _next_page(found: api.Listing, start: int) -> dict[str, str | int]:
+    """The query parameter that leads to the next page, if there is one. A sorted list has no cursor."""
+    if found.cursor:
+        return {"cursor": found.cursor}
+    if found.truncated:
+        return {"start": start + _ROWS}
+    return {}
+
+
+def _search(call: Call, text: str, query: HomeQuery) -> api.Listing:
+    if query.versions not in ("", "all", "newest"):
+        raise Invalid("versions is all or newest")
+    is_digest = re.fullmatch("(sha256:)?[0-9a-f]{64}", text.lower())
+    default = "all" if is_digest or wants_json(call.headers) else "newest"
+    is_all = (query.versions or default) == "all"
+    column, metric = "", query.sort
+    if query.sort in ORDERS:
+        column, metric = query.sort, ""
+    view = View(
+        per_name=not is_all, translations=is_all or bool(query.kind), state=query.state, by=column, start=query.start
+    )
+    common: dict[str, Any] = {"kind": query.kind, "cursor": query.cursor, "sort": metric, "limit": _ROWS, "view": view}
+    if is_digest:
+        digest = text.lower().removeprefix("sha256:")
+        found = listing(call.ports, call.caller, sha256=digest, **common)
+        return found if found.assets else listing(call.ports, call.caller, content_root=bytes.fromhex(digest), **common)
+    if re.search("[<>=]", text):  # no name has these
+        return listing(call.ports, call.caller, where=[text], **common)
+    organisation, _, name = text.rpartition("/")
+    return listing(call.ports, call.caller, q=name, organisation=organisation, **common)
+
+
+def _columns(listed: Sequence[api.Listed], known: Mapping[str, Summary]) -> list[str]:
+    """The fields that the search names, and the most frequent headline metrics."""
+    named = list(dict.fromkeys(name for one in listed for name in one.fields))
+    counts = Counter(
+        name.removeprefix("validation_") for one in known.values() for name in formats.headlines(one.metrics)[:2]
+    )
+    metrics = formats.headlines(name for name, _ in counts.most_common(_METRICS))
+    return list(dict.fromkeys([*metrics, *named]))

@@ -1,0 +1,75 @@
+"""An asset's files in a browser: downloads, images and sounds, and ONNX models to try."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from msgspec.json import encode
+
+from polyshare import api
+from polyshare.errors import NotFound, Unavailable
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.page import formats, runtime
+from polyshare.page.answers import File, Page
+from polyshare.page.views import sections, trial
+from polyshare.web.files import downloads
+from polyshare.web.query import Query
+from polyshare.web.route import Answer, Call
+
+
+class MediaQuery(Query, frozen=True):
+    path: str = ""
+
+
+def download(call: Call) -> Answer:
+    """One file, as fetch_asset sends it."""
+    return _private(downloads.file(call))
+
+
+async def archive(call: Call) -> Answer:
+    """The files and polyshare.json, which verifies them, as fetch_asset sends them."""
+    return _private(await downloads.proven(call, lambda: call.path["ref"], _archive_name))
+
+
+def file(call: Call) -> Answer:
+    """An image or a sound of an asset."""
+    path = call.query.path
+    kind = sections.media_type(path)
+    data = read_file(call.ports, call.caller, call.path["ref"], path, limit=sections.LARGEST_SHOWN)
+    note_read(call.ports, call.caller, call.path["ref"])
+    return Answer(200, File(data, kind, seconds=3600))
+
+
+def try_model(call: Call) -> Answer:
+    """Run an ONNX model in the browser."""
+    document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
+    rows = encode(trial.trial(call.ports, call.caller, document)).decode()
+    values = {"title": formats.label(document, document.lineage), "id": document.id, "trial": rows, "problem": ""}
+    try:
+        runtime.ensure()
+    except Unavailable as error:
+        values["problem"] = error.message
+    return Answer(200, Page("try.html", values, runs_models=True))
+
+
+def onnx(call: Call) -> Answer:
+    """The ONNX file that `try_model` runs."""
+    document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
+    path = trial.model_of(document)
+    if path is None:
+        raise NotFound("it has no ONNX file that a browser can run")
+    data = read_file(call.ports, call.caller, document.id, path, limit=trial.LARGEST_MODEL)
+    note_read(call.ports, call.caller, document.id)
+    return Answer(200, File(data, "application/octet-stream", seconds=3600))
+
+
+def _archive_name(document: api.AssetDocument) -> str:
+    model = document.lineage[1] if document.kind == "translation" else None
+    return f"{model.name}@{model.version}-onnx" if model and model.name else downloads.archive_name(document)
+
+
+def _private(answer: Answer) -> Answer:
+    """Proxies may cache answers to requests that have a cookie instead of an Authorization header."""
+    headers = {**answer.body.headers, "cache-control": "private, no-store"}
+    return replace(answer, body=replace(answer.body, headers=headers))

@@ -1,0 +1,63 @@
+"""Forms that govern an asset."""
+
+from __future__ import annotations
+
+from polyshare import api
+from polyshare.domain.assets import Visibility
+from polyshare.errors import Invalid, NotFound
+from polyshare.operations.governance import govern, recall
+from polyshare.operations.governance.impact import impact as impact_of
+from polyshare.operations.jobs.cancel import cancel
+from polyshare.operations.reading.lineage import lineage
+from polyshare.operations.reading.status import status as status_of
+from polyshare.page import formats
+from polyshare.page.answers import Page, Redirect, path_of
+from polyshare.web.route import Answer, Call
+
+
+def impact(call: Call) -> Answer:
+    """Show what a revocation affects, and ask for its confirmation."""
+    found = impact_of(call.ports, call.caller, call.path["ref"])
+    titles = {one.id: _title(call, one.id) for one in found.descendants[:100] if one.kind == "translation"}
+    values = {"impact": found, "title": _title(call, found.id), "titles": titles}
+    return Answer(200, Page("revoke.html", values))
+
+
+def act(call: Call) -> Answer:
+    """Cancel, share, unshare or revoke an asset, or change who can see it."""
+    ports, caller, ref, form = call.ports, call.caller, call.path["ref"], call.body
+    organisation, tab = form.get("organisation", "").strip(), "?tab=settings"
+    match call.path["action"]:
+        case "cancel":
+            cancel(ports, caller, ref)
+            tab = ""
+        case "share":
+            govern.share(ports, caller, ref, api.Share(organisation=organisation))
+        case "unshare":
+            govern.unshare(ports, caller, ref, api.Unshare(organisation=organisation))
+        case "visibility":
+            chosen = form.get("visibility", "")
+            if chosen not in [one.value for one in Visibility]:
+                raise Invalid(f"unknown visibility {chosen[:50]!r}")
+            govern.set_visibility(ports, caller, ref, api.SetVisibility(visibility=Visibility(chosen)))
+        case "revoke":
+            reason = form.get("reason", "").strip()
+            if not 0 < len(reason) <= 1000:
+                raise Invalid("give a reason of up to 1,000 characters: it is shown to everybody who uses the asset")
+            recall.revoke(ports, caller, ref, api.Revoke(reason=reason, descendants=form.get("descendants") == "on"))
+            tab = ""
+        case other:
+            raise Invalid(f"unknown action {other[:50]!r}")
+    try:
+        status_of(ports, caller, ref)
+    except NotFound:  # an admin governs private assets without reading them
+        return Answer(303, Redirect("/"))
+    return Answer(303, Redirect(path_of(ref) + tab))
+
+
+def _title(call: Call, asset: str) -> str:
+    try:
+        family = lineage(call.ports, call.caller, asset).assets
+    except NotFound:
+        return asset
+    return formats.label(family[0], family)

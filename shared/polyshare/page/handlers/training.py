@@ -1,0 +1,154 @@
+"""The form that starts a training, or repeats one with changes as `polyshare model add --like` does."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from msgspec.json import encode
+
+from polyshare import api
+from polyshare.domain.assets import Kind
+from polyshare.domain.metadata import Scalar
+from polyshare.domain.values import read_pairs, read_parameter, write_parameter
+from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
+from polyshare.operations.access import organisation_of
+from polyshare.operations.jobs.cancel import cancel
+from polyshare.operations.jobs.requests import part_digests
+from polyshare.operations.reading import content
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import locate, note_read
+from polyshare.operations.reading.status import status as status_of
+from polyshare.operations.registration.models import register_model
+from polyshare.operations.registration.staging import Staging
+from polyshare.page import formats
+from polyshare.page.answers import Page, Redirect, path_of
+from polyshare.page.visitors import check_publisher
+from polyshare.verify.document import training_of
+from polyshare.web.query import Query
+from polyshare.web.route import Answer, Call
+
+_INPUT = "input-"  # begins the name of a channel's field
+_FIELDS = ("name", "organisation", "dataset", "image", "visibility")
+
+
+class TrainQuery(Query, frozen=True):
+    dataset: str = ""
+    like: str = ""  # the model whose training is repeated
+
+
+def train(call: Call) -> Answer:
+    """A form for a training, filled in with the request of an earlier one."""
+    check_publisher(call.caller)
+    known = {"dataset": call.query.dataset}
+    like = document_of(call.ports, call.caller, call.query.like) if call.query.like else None
+    if like is not None:
+        earlier = training_of(like)
+        names = {one.id: formats.reference(one) for one in like.lineage if one.id}
+        known |= {_field(channel): names.get(asset, "") for channel, asset in earlier["inputs"].items()}
+        known |= {
+            "name": like.name or "",
+            "organisation": like.organisation,
+            "visibility": "private" if status_of(call.ports, call.caller, like.id).visibility == "private" else "",
+            "image": earlier["image"],
+            "gpus": str(earlier.get("gpus", 0)),
+            "parameters": "\n".join(_lines(earlier["parameters"]).values()),
+        }
+    return Answer(200, _form(known, like))
+
+
+def start_training(call: Call) -> Answer:
+    """Register a model and train it. A browser gets a refused form back, with the reason."""
+    form: dict[str, str] = call.body
+    check_publisher(call.caller)
+    like = document_of(call.ports, call.caller, form["like"]) if form.get("like") else None
+    request = training_of(like) if like else {}
+    try:
+        body = api.decode(encode(_changed(request, form)), api.RegisterModel)
+        return Answer(303, Redirect(path_of(_register(call, body, like, form.get("key") or None))))
+    except (Invalid, NotFound, Conflict, Erased, Forbidden) as error:
+        if "text/html" not in call.headers.get("accept", ""):
+            raise
+        return Answer(error.status, _form(form, like, error.message))
+
+
+def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str = "") -> Page:
+    # Imported here because it loads httpx, which slows the start of a function.
+    from polyshare.sandbox.environment import names
+
+    images = [f"uv:{name}" for name in names() if not name.startswith(("gate", "translator", "trainer"))]
+    earlier = training_of(like) if like else {"inputs": {"dataset": None}}
+    empty = dict.fromkeys((*_FIELDS, "parameters", "gpus"), "")
+    values = {
+        "known": {**empty, **known, "image": known.get("image") or "uv:sklearn"},
+        "images": images,
+        "like": like,
+        "earlier": earlier,
+        "channels": {channel: _field(channel) for channel in earlier["inputs"]},
+        "problem": problem,
+    }
+    return Page("train.html", values)
+
+
+def _changed(earlier: Mapping[str, Any], form: Mapping[str, str]) -> dict[str, Any]:
+    """The fields of api.RegisterModel: those of an earlier training, unless the form has others."""
+    request = {**earlier, **{name: form[name].strip() for name in _FIELDS if form.get(name)}}
+    inputs = {channel: form.get(_field(channel), asset) for channel, asset in earlier.get("inputs", {}).items()}
+    for channel, asset in inputs.items():
+        if not asset:
+            raise Invalid(f"the training needs its input {channel}: name an asset that you can read")
+    if "dataset" in inputs:
+        request["dataset"] = inputs.pop("dataset").strip()
+    request["inputs"] = {channel: asset.strip() for channel, asset in inputs.items()}
+    if "parameters" in form:
+        before = earlier.get("parameters", {})
+        unshown = {name: before[name] for name in before.keys() - _lines(before).keys()}
+        request["parameters"] = unshown | _parameters(form["parameters"])
+    if form.get("gpus") and not (earlier and form["gpus"] == str(earlier.get("gpus", 0))):
+        request["gpus"] = read_parameter(form["gpus"])
+        if not request["gpus"]:
+            request["gpu_type"] = None
+    return request
+
+
+def _register(call: Call, body: api.RegisterModel, like: api.AssetDocument | None, key: str | None) -> str:
+    ports, caller = call.ports, call.caller
+    if like is None or not like.source:
+        return register_model(ports, caller, body, key).id
+    organisation = organisation_of(caller, body.organisation)
+    if organisation == like.organisation:  # it has these files, so they need no upload
+        for file in like.source:
+            blob = file.parts_root and locate(ports, caller, like.id, file.path, "source", allow_revoked=True)[1]
+            parts = part_digests(ports, blob) if blob else []
+            body.source.append(api.File(path=file.path, size=file.size, digest=file.digest, parts=parts))
+        found = register_model(ports, caller, body, key)
+        if isinstance(found, api.Uploading) and found.missing:
+            cancel(ports, caller, found.id)
+            raise Conflict(f"the code of {formats.reference(like)} is no longer in the store")
+        return found.id
+    note_read(ports, caller, like.id)
+    with Staging(ports, caller, Kind.MODEL, organisation) as staging:
+        for one, blob in content.each_file(ports, caller, like.id, "source"):
+            body.source.append(staging.add(one.path, content.read(ports, blob, one.size, one.offset)))
+        return register_model(ports, caller, body, key, reserved=staging.id, stored=staging.stored).id
+
+
+def _parameters(text: str) -> dict[str, Scalar]:
+    """Spaces at the end of a line can't be seen, so only quotes keep them."""
+    return read_pairs(filter(None, map(str.strip, text.splitlines())), lambda value: read_parameter(value.strip()))
+
+
+def _lines(parameters: Mapping[str, Scalar]) -> dict[str, str]:
+    """A line for each parameter that can be read back from it, unlike one with = in its name."""
+    lines: dict[str, str] = {}
+    for name, value in parameters.items():
+        line = f"{name}={write_parameter(value)}"
+        with suppress(Invalid):
+            if _parameters(line) == {name: value}:
+                lines[name] = line
+    return lines
+
+
+def _field(channel: str) -> str:
+    return channel if channel == "dataset" else _INPUT + channel

@@ -1,0 +1,64 @@
+"""One-time links, which sign a browser in with the token of a command-line user, or invite a colleague.
+
+The code in the link encrypts the token, and the database has only the code's hash. So neither the database nor a used
+link is worth anything.
+"""
+
+from __future__ import annotations
+
+import base64
+from hashlib import sha256
+from pathlib import Path
+
+import sqlalchemy as sa
+
+from polyshare.api import Invitation, Issuer
+from polyshare.catalogue.tables import sign_ins
+from polyshare.context import Ports
+from polyshare.errors import Unauthenticated
+from polyshare.page.sign_in import sessions
+from polyshare.transport import oidc
+
+BROWSER_SECONDS, INVITATION_SECONDS = 120.0, 7 * 86_400.0
+
+
+def offer(ports: Ports, token: str, seconds: float) -> str:
+    """The code for a link that signs in with this token once, within `seconds`."""
+    # Imported on first use, so that functions start faster.
+    from cryptography.fernet import Fernet
+
+    code = base64.urlsafe_b64encode(ports.random.bytes(32))
+    values = {
+        "code": sha256(code).digest(),
+        "token": Fernet(code).encrypt(token.encode()),
+        "expires": ports.clock.now() + seconds,
+    }
+    with ports.catalogue.transaction() as connection:
+        connection.execute(sign_ins.insert().values(**values))
+    return code.decode()
+
+
+def invitation(ports: Ports) -> Invitation:
+    """What a client pins when it joins. The link has its digest, so it need not trust the connection yet."""
+    settings = ports.settings
+    authority = Path(settings.authority_file).read_text() if settings.authority_file else ""
+    scope = oidc.scope(settings.oidc_scope)
+    issuer = Issuer(settings.people_issuer, settings.oidc_client, scope) if settings.oidc_client else None
+    return Invitation(authority, {"rpc": settings.ledger_public_rpc, **settings.trust_root}, issuer)
+
+
+def redeem(ports: Ports, code: str, *, keep: bool = False) -> str:
+    """The token of a link, which then works no longer. Raises Unauthenticated if it was used or has expired."""
+    from cryptography.fernet import Fernet
+
+    if code.startswith(sessions.PREFIX):
+        raise Unauthenticated("this is not the code of a link")
+    mine, columns = sign_ins.c.code == sha256(code.encode()).digest(), (sign_ins.c.token, sign_ins.c.expires)
+    query = sa.select(*columns).where(mine) if keep else sign_ins.delete().where(mine).returning(*columns)
+    with ports.catalogue.transaction() as connection:
+        found = connection.execute(query).first()
+    if found is None or found.expires < ports.clock.now():
+        raise Unauthenticated(
+            "this link was already used or has expired: ask for a new one (polyshare web, or polyshare invite)"
+        )
+    return Fernet(code.encode()).decrypt(found.token).decode()

@@ -1,0 +1,1 @@
+"""What the pages show of an asset, prepared for the templates."""

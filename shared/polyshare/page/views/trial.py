@@ -1,0 +1,101 @@
+"""What a browser needs to run an ONNX model: its file, and rows of a table that the model was made from."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+from polyshare.api import AssetDocument
+from polyshare.context import Ports
+from polyshare.data.cells.spelling import BY_MARK
+from polyshare.data.options import Options
+from polyshare.data.report import Unreadable
+from polyshare.domain import decoding
+from polyshare.domain.assets import Caller
+from polyshare.errors import NotFound, PolyshareError
+from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.page.formats import size
+from polyshare.page.views import sections, tables
+from polyshare.translation.certificate import Feature, decode
+from polyshare.verify.document import files_of
+
+LARGEST_MODEL = 64 * 1024 * 1024  # bytes
+_CERTIFICATE = 16 * 1024 * 1024
+
+
+@dataclass(frozen=True, slots=True)
+class Trial:
+    """`rows` are examples of the model's input, from a table that the caller can read."""
+
+    encoding: Sequence[Feature]  # empty if the model takes no table
+    rows: Sequence[Sequence[float | None]]
+    classes: Sequence[str | float | bool]
+    refuses_nan: bool
+    numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
+    missing: Mapping[str, Sequence[str]]  # by column, the training's further words and numbers for a missing value
+
+
+class _Stated(msgspec.Struct):
+    classes: list[str | float] = []
+    id2label: dict[int, str] = {}  # of transformers
+
+
+def model_of(document: AssetDocument) -> str | None:
+    """The path of an ONNX file that a browser can run."""
+    small = [file.path for file in files_of(document) if file.path.endswith(".onnx") and file.size <= LARGEST_MODEL]
+    paths = {file.path for file in files_of(document)}
+    small = [path for path in small if not {f"{path}.data", f"{path}_data"} & paths]
+    return "model.onnx" if "model.onnx" in small else next(iter(small), None)
+
+
+def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
+    """Raises NotFound if the asset has no ONNX file that a browser can run."""
+    if model_of(document) is None:
+        raise NotFound(f"it has no ONNX file of up to {size(LARGEST_MODEL)}: use polyshare run")
+    rules: dict[str, Any] = {}
+    encoding: Sequence[Feature] = ()
+    if "certificate.json" in {file.path for file in files_of(document)}:
+        with suppress(msgspec.MsgspecError, UnicodeError, RecursionError):  # it can be any file with this name
+            certificate = decode(read_file(ports, caller, document.id, "certificate.json", limit=_CERTIFICATE))
+            rules, encoding = certificate.rules(), certificate.inputs.encoding
+    examples = _examples(ports, caller, document, rules)
+    classes = rules.get("classes") or _stated_classes(ports, caller, document)
+    refuses_nan = rules.get("refuses_nan", False)
+    encoding = encoding or examples.encoding
+    return Trial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding))
+
+
+def _missing(rules: dict[str, Any], encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:
+    parameters = (rules.get("reading") or {}).get("parameters", {})
+    options = Options()
+    with suppress(Unreadable):
+        options = Options.of(parameters)
+    return {column: options.for_column(column).missing or () for column in {one.column for one in encoding}}
+
+
+def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:
+    """The classes beside an imported ONNX file."""
+    for path in ("signature.json", "config.json"):
+        with suppress(NotFound, msgspec.MsgspecError, ValueError, RecursionError):
+            stated = decoding.decode(read_file(ports, caller, document.id, path, limit=_CERTIFICATE), _Stated)
+            if found := stated.classes or [stated.id2label[index] for index in sorted(stated.id2label)]:
+                return found
+    return ()
+
+
+def _examples(ports: Ports, caller: Caller, document: AssetDocument, rules: dict[str, Any]) -> tables.Excerpt:
+    """The first rows of a dataset in the lineage that has a table for the model."""
+    for relative in document.lineage:
+        if relative.kind == "dataset" and relative.id is not None and not relative.withheld:
+            with suppress(PolyshareError):  # such as an erased dataset
+                dataset = document_of(ports, caller, relative.id)
+                found = tables.excerpt(ports, caller, dataset, sections.sizes(ports, caller, dataset), rules)
+                if found and found.x:
+                    note_read(ports, caller, relative.id)
+                    return found
+    return tables.Excerpt("")

@@ -1,0 +1,1 @@
+"""`polyshare serve`, and the option `--watch` of `polyshare fetch`."""

@@ -1,0 +1,119 @@
+"""What `serve` and `fetch --watch` share: the options for following an alias."""
+
+from __future__ import annotations
+
+import functools
+import sys
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NoReturn
+
+import click
+
+from polyshare.cli.output import Output
+from polyshare.cli.units import read_seconds
+
+if TYPE_CHECKING:
+    from polyshare.client.copies import Policy, Registry
+    from polyshare.client.profile import Profile
+
+FOLLOW_OPTIONS = ("interval", "fall_back", "allow_revoked", "trust")
+_Command = Callable[..., int | None]
+
+
+@dataclass(frozen=True, slots=True)
+class Follow:
+    """The values of the options."""
+
+    interval: int
+    fall_back: bool
+    allow_revoked: bool
+    trust: Path | None
+
+    def policy(self, max_age: float | None) -> Policy:
+        from polyshare.client.copies import Policy
+
+        if max_age is not None and max_age < 2 * self.interval:
+            raise click.UsageError("--max-age must be at least twice --interval, or each proof would expire too early")
+        return Policy(max_age, self.allow_revoked)
+
+    def profile(self) -> Profile:
+        """The user's profile, with the trust root of --trust."""
+        from polyshare.cli.use.trust_root import read_trust
+        from polyshare.client.profile import Profile
+        from polyshare.ledger.record import trust_root_document
+
+        profile = Profile.read()
+        if self.trust is None:
+            return profile
+        return replace(profile, ledger=trust_root_document(read_trust(self.trust)))
+
+    def registry(self, max_age: float | None, *, onnx: bool) -> Registry:
+        from polyshare.client.connection import Connection
+        from polyshare.client.copies import Registry
+        from polyshare.client.notebook import Logged
+
+        return Registry(Connection(self.profile()), self.policy(max_age), onnx, Logged())
+
+
+def with_follow(command: _Command) -> _Command:
+    """Add the options; the command gets them as `follow`."""
+
+    @click.option("--interval", default="5s", show_default=True, metavar="TIME", help="How often to ask the registry.")
+    @click.option("--fall-back", is_flag=True, help="After a revocation, use the previous version instead of none.")
+    @click.option(
+        "--allow-revoked", is_flag=True, help="Accept revoked sources. The version itself must not be revoked."
+    )
+    @click.option(
+        "--trust",
+        type=click.Path(exists=True, dir_okay=False, path_type=Path),
+        help="A trust root's file.  [default: the profile's]",
+    )
+    @functools.wraps(command)
+    def wrapped(
+        *args: Any, interval: str, fall_back: bool, allow_revoked: bool, trust: Path | None, **more: Any
+    ) -> Any:
+        seconds = read_seconds(interval)
+        if not seconds:
+            raise click.BadParameter(f"{interval!r} is not a duration such as 1s or 10min", param_hint="--interval")
+        return command(*args, follow=Follow(seconds, fall_back, allow_revoked, trust), **more)
+
+    return wrapped
+
+
+def watch_link(
+    ref: str, path: Path | None, command: str | None, follow: Follow, max_age: int | None, *, onnx: bool
+) -> NoReturn:
+    """Keep a link on the current version, until the process is ended."""
+    from polyshare.domain.assets import Reference
+    from polyshare.serving.follower import Follower
+    from polyshare.serving.link import Link
+    from polyshare.serving.shelf import Shelf
+
+    name = Reference.parse(ref).name or ref
+    link = Link(path or Path(f"{name}-onnx" if onnx else name), command)
+    registry = follow.registry(max_age, onnx=onnx)
+    shelf = Shelf(link.copies, registry.describe(ref))
+    follower = Follower(registry, ref, shelf, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
+    follower.start(follow.interval)
+    follower.run(follow.interval)
+
+
+def given(names: Collection[str]) -> list[click.Parameter]:
+    """Those of the current command's parameters that the user typed."""
+    context = click.get_current_context()
+    typed = [name for name in names if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE]
+    return [one for one in context.command.params if one.name in typed and context.params[one.name] != ()]
+
+
+def refuse_given(names: Collection[str], problem: str) -> None:
+    for one in given(names):
+        raise click.UsageError(f"{one.get_error_hint(click.get_current_context())} {problem}")
+
+
+def configure_logs(out: Output) -> None:
+    """Log lines are JSON with --json, and if the output is no terminal."""
+    from polyshare.telemetry import logs
+
+    logs.configure(as_json=out.as_json or not sys.stdout.isatty())

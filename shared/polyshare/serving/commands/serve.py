@@ -1,0 +1,145 @@
+"""serve."""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+import click
+
+from polyshare.cli.output import Output, echo, with_json
+from polyshare.cli.register.add import pairs
+from polyshare.cli.units import max_age_option
+from polyshare.serving.commands.follow import Follow, configure_logs, given, refuse_given, with_follow
+
+if TYPE_CHECKING:
+    from polyshare.client.copies import Copy
+    from polyshare.serving.model import Hardware, Model
+
+_ON_A_CLUSTER = ("max_age", "interval", "fall_back", "allow_revoked", "provider", "options", "allow_cpu", "threads")
+
+
+@click.command()
+@click.argument("model")
+@click.option("--host", default="127.0.0.1", show_default=True, help='The address to listen on; "" means all.')
+@click.option("--port", type=click.IntRange(0, 65535), default=8000, show_default=True, help="0 chooses a free port.")
+@max_age_option
+@with_follow
+@click.option(
+    "--folder",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Where to keep the verified copies.  [default: below ~/.local/state/polyshare]",
+)
+@click.option(
+    "--provider", default="cpu", show_default=True, help="Execution provider: cpu, openvino, cuda or migraphx."
+)
+@click.option("--option", "options", multiple=True, metavar="KEY=VALUE", help="Provider option, such as device_id=1.")
+@click.option("--allow-cpu", is_flag=True, help="Run nodes that the provider does not support on the CPU.")
+@click.option("--threads", type=click.IntRange(1, 1024), help="Threads for one prediction.  [default: all cores]")
+@click.option("--knative", "image", metavar="IMAGE", help="Only print a Knative Service that runs this command.")
+@with_json
+def serve(
+    out: Output,
+    model: str,
+    host: str,
+    port: int,
+    max_age: int | None,
+    follow: Follow,
+    folder: Path | None,
+    provider: str,
+    options: tuple[str, ...],
+    allow_cpu: bool,
+    threads: int | None,
+    image: str | None,
+) -> None:
+    """Serve a model's predictions over HTTP.
+
+    The server verifies each version, switches when the alias moves, and stops using a version that is revoked.
+    MODEL can also be a folder from `polyshare fetch --onnx`, which needs no registry.
+
+    If POLYSHARE_SERVE_TOKEN is set, callers must send it as a bearer token.
+    """
+    if image is not None:
+        _print_service(out, model, image, follow)
+        return
+    from polyshare.serving.model import Hardware, is_folder
+    from polyshare.serving.server import server
+
+    configure_logs(out)
+    settings = {name: str(value) for name, value in pairs(options, "--option").items()}
+    hardware = Hardware(provider, settings, allow_cpu, threads)
+    with server.reserve(host, port) as listener:
+        if is_folder(model):
+            current = _of_folder(Path(model), follow, hardware)
+        else:
+            current = _follow(model, max_age, follow, hardware, folder)
+        server.run(listener, current, os.environ.get("POLYSHARE_SERVE_TOKEN", "").strip())
+
+
+def _of_folder(folder: Path, follow: Follow, hardware: Hardware) -> Callable[[], Model]:
+    from polyshare.cli.use.trust_root import pinned, read_trust
+    from polyshare.serving.model import from_folder
+
+    refuse_given(("max_age", "interval", "fall_back", "folder"), "needs a reference: a folder is not followed")
+    trust_root = read_trust(follow.trust) if follow.trust else pinned()
+    model = from_folder(folder, trust_root, follow.policy(None), hardware)
+    logging.getLogger("polyshare").warning("using %s; a folder follows no alias, and obeys no recall", model.version)
+    return lambda: model
+
+
+def _follow(
+    ref: str, max_age: int | None, follow: Follow, hardware: Hardware, folder: Path | None
+) -> Callable[[], Model]:
+    """Load the first version, and follow the reference in a thread."""
+    from polyshare.client.proofs.memory import state_folder
+    from polyshare.serving.follower import Follower
+    from polyshare.serving.shelf import Shelf
+
+    registry = follow.registry(max_age, onnx=True)
+    shelf = Shelf.below(folder or state_folder() / "serve", registry.describe(ref))
+    follower = Follower(registry, ref, shelf, partial(_tried, hardware=hardware), fall_back=follow.fall_back)
+    follower.start(follow.interval)
+    threading.Thread(target=follower.run, args=(follow.interval,), name="follower", daemon=True).start()
+    return follower.current
+
+
+def _tried(copy: Copy, hardware: Hardware) -> Model:
+    from polyshare.serving.model import Model
+
+    model = Model(copy, hardware)
+    model.try_once()
+    return model
+
+
+def _print_service(out: Output, ref: str, image: str, follow: Follow) -> None:
+    import yaml
+
+    from polyshare.serving import knative
+    from polyshare.transport.connections import LOCAL
+
+    profile = follow.profile()
+    if LOCAL.fullmatch(urlsplit(profile.url).hostname or ""):
+        echo("warning: pods can't reach a registry that has only a local address: see polyshare up --host", err=True)
+    objects = knative.objects(ref, image, profile, _options_on_a_cluster())
+
+    def print_yaml() -> None:
+        for line in yaml.safe_dump_all(objects, sort_keys=False).splitlines():
+            echo(line)
+
+    out.answer({"apiVersion": "v1", "kind": "List", "items": objects}, print_yaml)
+
+
+def _options_on_a_cluster() -> list[str]:
+    """The user's options that also apply in a container."""
+    words = []
+    for option in given(_ON_A_CLUSTER):
+        typed = click.get_current_context().params[str(option.name)]
+        for value in typed if option.multiple else [typed]:
+            words.append(option.opts[0] if value is True else f"{option.opts[0]}={value}")
+    return words

@@ -1,0 +1,81 @@
+"""The Kubernetes objects that run `polyshare serve` as a Knative Service."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from polyshare.client.copies import required
+from polyshare.client.profile import Profile
+from polyshare.domain.assets import Reference
+from polyshare.ledger.record import trust_root_document
+
+_PORT = 8080
+_TRUST, _STATE = "/etc/polyshare", "/var/lib/polyshare"
+_LONGEST_NAME = 50  # Knative appends to it
+
+
+def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> list[dict[str, Any]]:
+    """A ConfigMap with the profile's trust root, and the Service. Neither has a token.
+
+    The Service takes its tokens from the optional Secret of its own name: `registry` and `callers`.
+    """
+    name = _name(ref)
+    files = {"trust.json": json.dumps(trust_root_document(required(profile.trust_root())), indent=2)}
+    values = {"POLYSHARE_URL": profile.url, "XDG_STATE_HOME": _STATE, "TMPDIR": _STATE}
+    if profile.authority:
+        files["authority.pem"] = profile.authority
+        values["SSL_CERT_FILE"] = f"{_TRUST}/authority.pem"
+    variables: list[dict[str, Any]] = [{"name": key, "value": value} for key, value in values.items()]
+    for variable, key in (("POLYSHARE_TOKEN", "registry"), ("POLYSHARE_SERVE_TOKEN", "callers")):
+        secret = {"name": name, "key": key, "optional": True}
+        variables.append({"name": variable, "valueFrom": {"secretKeyRef": secret}})
+    container = {
+        "image": image,
+        "command": ["/usr/bin/python3", "-m", "polyshare.cli"],
+        "args": ["serve", ref, "--host", "", "--port", str(_PORT), "--trust", f"{_TRUST}/trust.json", *options],
+        "ports": [{"containerPort": _PORT}],
+        "env": variables,
+        "readinessProbe": {"httpGet": {"path": "/healthz"}},  # after a recall, callers get the reason at once
+        "volumeMounts": [
+            {"name": "trust", "mountPath": _TRUST, "readOnly": True},
+            {"name": "state", "mountPath": _STATE},
+        ],
+        "securityContext": {
+            "runAsNonRoot": True,
+            "readOnlyRootFilesystem": True,
+            "allowPrivilegeEscalation": False,
+            "capabilities": {"drop": ["ALL"]},
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+    }
+    template = {
+        "metadata": {"annotations": {"autoscaling.knative.dev/min-scale": "0"}},
+        "spec": {
+            "automountServiceAccountToken": False,
+            "containers": [container],
+            "volumes": [{"name": "trust", "configMap": {"name": name}}, {"name": "state", "emptyDir": {}}],
+        },
+    }
+    internal = {"networking.knative.dev/visibility": "cluster-local"}
+    return [
+        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": files},
+        {
+            "apiVersion": "serving.knative.dev/v1",
+            "kind": "Service",
+            "metadata": {"name": name, "labels": internal},
+            "spec": {"template": template},
+        },
+    ]
+
+
+def _name(ref: str) -> str:
+    """A DNS label, such as `late-production`."""
+    parsed = Reference.parse(ref)
+    words = [str(word) for word in (parsed.name or parsed.id, parsed.alias or parsed.version) if word]
+    label = re.sub(r"[^a-z0-9]+", "-", "-".join(words))
+    if not label[0].isalpha():
+        label = f"model-{label}"
+    return label[:_LONGEST_NAME].rstrip("-")

@@ -1,0 +1,136 @@
+"""The ASGI application: its routes, its token and its errors."""
+
+from __future__ import annotations
+
+import hmac
+import logging
+import re
+import uuid
+from collections.abc import Callable
+from functools import partial
+
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import Response
+from starlette.types import Receive, Scope, Send
+
+from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, Unauthenticated
+from polyshare.inference import Refused
+from polyshare.serving.model import Model
+from polyshare.serving.server import open_inference, openapi, predictions
+from polyshare.serving.server.call import LARGEST_BODY, Call, as_json
+from polyshare.telemetry import logs
+from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.web.problems import problem
+from polyshare.web.request import read_body, route_path
+from polyshare.web.request_log import RequestLog, observed
+from polyshare.web.threads import in_thread
+
+Handler = Callable[[Call], Response]
+
+_MODEL = "/v2/models/{name}"
+_MODEL_PATH = re.compile(r"/v2/models/(?P<name>.+?)(/versions/(?P<version>[^/]+))?(?P<action>/ready|/infer)?")
+_ROUTES: dict[str, dict[str, Handler]] = {
+    "/": {"GET": predictions.describe, "POST": predictions.predict},  # senders of events often use the root
+    "/predict": {"POST": predictions.predict},
+    "/openapi.json": {"GET": openapi.serve},
+    "/v2": {"GET": open_inference.describe_server},
+    _MODEL: {"GET": open_inference.describe_model},
+    f"{_MODEL}/ready": {"GET": open_inference.model_is_ready},
+    f"{_MODEL}/infer": {"POST": open_inference.infer},
+}
+_LIVENESS, _READINESS = ("/healthz", "/v2/health/live"), ("/readyz", "/v2/health/ready")
+_LARGEST_QUICK_BODY = 4096  # bytes
+_log = logging.getLogger("polyshare")
+
+
+class Application:
+    """`current` returns the model, or raises Unavailable. With a `token`, all routes but the probes require it."""
+
+    def __init__(self, current: Callable[[], Model], token: str, telemetry: Telemetry) -> None:
+        self._current, self._token, self._telemetry = current, token, telemetry
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        request = Request(scope, receive)
+        path = route_path(request)
+        if path in _LIVENESS:
+            response = as_json({"live": True})
+        elif path in _READINESS:
+            response = self._readiness()
+        else:
+            response = await observed("serve", request, self._telemetry, partial(self._respond, request, path))
+        await response(scope, receive, send)
+
+    def _readiness(self) -> Response:
+        """The protocol's specification reads `live`, and KServe's client `ready`."""
+        try:
+            self._current()
+        except PolyshareError:
+            return as_json({"live": True, "ready": False}, 503)
+        return as_json({"live": True, "ready": True})
+
+    async def _respond(self, request: Request, path: str, log: RequestLog) -> Response:
+        try:
+            return await self._answer(request, path, log)
+        except ClientDisconnect:
+            return Response(status_code=499)
+        except Refused as error:
+            refusal: PolyshareError = Invalid(str(error))  # it can quote the caller's data, so it is not logged
+        except PolyshareError as error:
+            refusal = error
+        except Exception:
+            reference = uuid.uuid4().hex[:12]
+            _log.exception("serve failed (%s)", reference)
+            refusal = PolyshareError(f"internal error: search the server's log for {reference}")
+        log.problem = {"problem": refusal.slug}
+        if path.startswith("/v2"):
+            return open_inference.refuse(refusal)
+        return problem(refusal)
+
+    async def _answer(self, request: Request, path: str, log: RequestLog) -> Response:
+        self._check_token(request)
+        if named := _MODEL_PATH.fullmatch(path):
+            path = _MODEL + (named["action"] or "")
+        if path not in _ROUTES:
+            raise NotFound(f"there is no {path[:200]}: send rows to /predict")
+        log.route = path
+        method = "GET" if request.method == "HEAD" else request.method
+        if method not in _ROUTES[path]:
+            allowed = ", ".join(_ROUTES[path])
+            return problem(NotAllowed(f"{method} is not allowed here; allowed: {allowed}"), {"allow": allowed})
+        body = await _body(request)
+        while True:
+            model = self._current()
+            if named:
+                open_inference.check_name(model, named["name"], named["version"])
+            response = await _run(_ROUTES[path][method], request, model, body)
+            if self._current() is model:  # otherwise it may have been revoked meanwhile
+                break
+        logs.add(model=model.version)
+        response.raw_headers.append((b"polyshare-model", model.version.encode()))
+        response.raw_headers.append((b"polyshare-contract", model.contract.encode()))
+        return response
+
+    def _check_token(self, request: Request) -> None:
+        if not self._token:
+            return
+        scheme, _, token = request.headers.get("authorization", "").partition(" ")
+        if scheme.lower() != "bearer" or not hmac.compare_digest(token.strip().encode(), self._token.encode()):
+            raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
+
+
+async def _body(request: Request) -> bytes:
+    encoding = request.headers.get("content-encoding", "identity")
+    if encoding != "identity":
+        raise Invalid(f"the body is compressed with {encoding[:20]!r}: send it uncompressed")
+    return await read_body(request, LARGEST_BODY)
+
+
+async def _run(handler: Handler, request: Request, model: Model, body: bytes) -> Response:
+    """A few rows take less time than the change to a thread."""
+    query = dict(request.query_params) if request.scope["query_string"] else {}
+    call = Call(model, request.headers, query, body)
+    is_quick = not body or (model.predictor.takes == "rows" and len(body) <= _LARGEST_QUICK_BODY)
+    if is_quick:
+        return handler(call)
+    response: Response = await in_thread(partial(handler, call), "prediction")
+    return response

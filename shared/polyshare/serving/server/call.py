@@ -1,0 +1,45 @@
+"""What all routes share: a request with its body and its model, the limits, and JSON."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+from starlette.responses import Response
+
+from polyshare.errors import Invalid, TooLarge
+from polyshare.inference import Answers
+from polyshare.serving.model import Model
+
+LARGEST_BODY = 8 * 1024**2  # bytes
+MOST_ROWS = 100_000
+
+
+@dataclass(frozen=True, slots=True)
+class Call:
+    model: Model
+    headers: Mapping[str, str]
+    query: Mapping[str, str]
+    body: bytes
+
+
+def limited(answers: Answers) -> Answers:
+    """Raises TooLarge: as JSON, the answers to short rows take a hundred times their memory."""
+    if len(answers) > MOST_ROWS:
+        raise TooLarge(f"the request has more than {MOST_ROWS:,} rows: send them in parts")
+    return answers
+
+
+def read_json(body: bytes) -> Any:
+    """Unlike msgspec, the standard library accepts NaN, which Python's clients write for a missing value."""
+    try:
+        return json.loads(body)
+    except (ValueError, RecursionError) as error:
+        raise Invalid(f"the body is not JSON: {str(error)[:200]}") from error
+
+
+def as_json(value: object, status: int = 200) -> Response:
+    return Response(msgspec.json.encode(value), status, media_type="application/json")

@@ -1,0 +1,124 @@
+"""`/predict`: rows or a file in, predictions out. A CloudEvent gets a CloudEvent."""
+
+from __future__ import annotations
+
+import mimetypes
+import uuid
+from typing import Any
+
+import msgspec
+from cloudevents.conversion import to_binary, to_structured
+from cloudevents.exceptions import GenericException
+from cloudevents.http import CloudEvent, from_http
+from cloudevents.sdk.converters import is_binary
+from starlette.responses import Response
+
+from polyshare import events
+from polyshare.errors import Invalid
+from polyshare.inference import Answers
+from polyshare.serving.model import Model
+from polyshare.serving.server.call import Call, as_json, limited, read_json
+
+JSON = "application/json"
+PREDICTED = "polyshare.model.predicted"  # the type of the events that answer
+SUFFIXES = {  # of files by media type, besides images and sounds
+    "text/csv": ".csv",
+    "text/tab-separated-values": ".tsv",
+    "application/jsonl": ".jsonl",
+    "application/x-ndjson": ".jsonl",
+    "text/plain": ".txt",
+    "audio/wav": ".wav",
+}
+_COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"PAR1\x15")  # the first bytes of gzip, zip and Parquet
+
+
+def describe(call: Call) -> Response:
+    model = call.model
+    signature = {"takes": model.predictor.takes, "columns": model.columns, "classes": model.classes}
+    return as_json(_identity(model) | signature)
+
+
+def predict(call: Call) -> Response:
+    if events.is_event(call.headers):
+        return _answer_event(call)
+    return as_json(_document(call.model, _answers(call, call.headers.get("content-type", JSON), call.body)))
+
+
+def _answers(call: Call, content_type: str, body: bytes) -> Answers:
+    media_type = content_type.partition(";")[0].strip().lower()
+    if media_type == JSON or media_type.endswith("+json"):
+        return call.model.predictor.predict(read_json(body), call.query)
+    suffix = SUFFIXES.get(media_type)
+    if suffix is None and media_type.startswith(("image/", "audio/")):
+        suffix = mimetypes.guess_extension(media_type)
+    if suffix is None:
+        raise Invalid(f"the content type is {media_type[:100]!r}: send {JSON}, text/csv, an image or a sound")
+    if body.startswith(_COMPRESSED):  # the reader would unpack it, whatever its size
+        raise Invalid(f"the body is a compressed file, and not {media_type}: send it uncompressed")
+    return call.model.predictor.predict_file(f"body{suffix}", body, call.query)
+
+
+def _identity(model: Model) -> dict[str, Any]:
+    return {"model": model.version, "contract": model.contract, "translation": model.translation}
+
+
+def _document(model: Model, answers: Answers) -> dict[str, Any]:
+    return _identity(model) | {"predictions": limited(answers).records(), "notices": answers.notices}
+
+
+def _answer_event(call: Call) -> Response:
+    """The answer has the mode of the event, binary or structured."""
+    is_structured = call.headers.get("content-type", "").startswith("application/cloudevents")
+    event = _read_event(call, is_structured)
+    if event["type"] == PREDICTED:  # a trigger without a filter would send the answers back for ever
+        return Response(status_code=204)
+    reply = CloudEvent(_reply_attributes(call.model, event), _document(call.model, _answers_to_event(call, event)))
+    if is_structured:
+        headers, body = to_structured(reply)
+    else:
+        headers, body = to_binary(reply, data_marshaller=msgspec.json.encode)
+    return Response(body, headers=headers)
+
+
+def _answers_to_event(call: Call, event: CloudEvent) -> Answers:
+    content_type = str(event.get("datacontenttype") or JSON)
+    if isinstance(event.data, bytes):
+        return _answers(call, content_type, event.data)
+    if isinstance(event.data, str) and not content_type.partition(";")[0].endswith("json"):
+        return _answers(call, content_type, event.data.encode(errors="replace"))
+    return call.model.predictor.predict(event.data, call.query)
+
+
+def _read_event(call: Call, is_structured: bool) -> CloudEvent:
+    """In binary mode, its data are the body. In structured mode, they are bytes only if they were in Base64."""
+    try:
+        if is_structured:
+            event = from_http({}, call.body, data_unmarshaller=_unmarshal)
+            msgspec.json.encode(dict(event.get_attributes()))  # refuses texts that an answer can't have
+            return event
+        if not is_binary(dict(call.headers)):
+            raise ValueError("it needs the headers ce-specversion, ce-id, ce-source and ce-type")
+        return from_http(dict(call.headers), call.body, data_unmarshaller=lambda data: data)
+    # The library raises TypeError and AttributeError for JSON of another shape.
+    except (GenericException, ValueError, TypeError, AttributeError, RecursionError) as error:
+        raise Invalid(f"not a valid CloudEvent: {str(error)[:200]}") from error
+
+
+def _unmarshal(data: str | bytes) -> Any:
+    return data if isinstance(data, bytes) else read_json(data.encode())
+
+
+def _reply_attributes(model: Model, event: CloudEvent) -> dict[str, str]:
+    """An event that is delivered twice gets the same id twice, so that receivers can drop the repetition."""
+    cause = f"{event['source']} {event['id']} {model.translation}"
+    attributes = {
+        "type": PREDICTED,
+        "source": f"polyshare/{model.version}",
+        "id": str(uuid.uuid5(uuid.NAMESPACE_URL, cause)),
+        "datacontenttype": JSON,
+        "causationid": str(event["id"]),
+        "contract": model.contract,
+    }
+    if event.get("subject"):
+        attributes["subject"] = str(event["subject"])
+    return attributes

@@ -1,0 +1,67 @@
+"""Runs the application under uvicorn. On SIGTERM or SIGINT it finishes the requests in flight."""
+
+from __future__ import annotations
+
+import ipaddress
+import logging
+import os
+import signal
+import socket
+from collections.abc import Callable
+
+import uvicorn
+
+from polyshare.errors import Conflict
+from polyshare.serving.model import Model
+from polyshare.serving.server.app import Application
+from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.web.connection import Connection
+
+_MOST_CONNECTIONS = 256  # each can hold a body
+_SHUTDOWN_SECONDS = 25  # by default, Kubernetes kills a container after 30
+_log = logging.getLogger("polyshare")
+
+
+def reserve(host: str, port: int) -> socket.socket:
+    """Bind an address, which refuses connections until `run`. The host "" means all. Raises Conflict."""
+    has_ipv6 = ":" in host or (not host and socket.has_dualstack_ipv6())
+    listener = socket.socket(socket.AF_INET6 if has_ipv6 else socket.AF_INET)
+    if os.name == "posix":  # on Windows, this option lets two servers share a port
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    if has_ipv6:
+        listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    try:
+        listener.bind((host, port))
+    except OSError as error:
+        listener.close()
+        raise Conflict(f"can't listen on {host}:{port}: {error.strerror}. Choose another --host or --port") from error
+    return listener
+
+
+def run(listener: socket.socket, current: Callable[[], Model], token: str) -> None:
+    """Answer requests until a signal arrives."""
+    telemetry = Telemetry(os.environ)
+    config = uvicorn.Config(
+        Application(current, token, telemetry),
+        http=Connection,
+        ws="none",
+        lifespan="off",
+        log_config=None,
+        access_log=False,
+        server_header=False,
+        proxy_headers=False,
+        limit_concurrency=_MOST_CONNECTIONS,
+        timeout_graceful_shutdown=_SHUTDOWN_SECONDS,
+    )
+    server = uvicorn.Server(config)
+    for number in (signal.SIGTERM, signal.SIGINT):  # also before uvicorn's start, and when it raises the signal again
+        signal.signal(number, server.handle_exit)
+    listener.listen()
+    host, port = listener.getsockname()[:2]
+    _log.info("listening on http://%s:%d", f"[{host}]" if ":" in host else host, port)
+    if not token and not ipaddress.ip_address(host).is_loopback:
+        _log.warning("anyone who reaches this address can use the model: set POLYSHARE_SERVE_TOKEN to require a token")
+    try:
+        server.run([listener])
+    finally:
+        telemetry.close()

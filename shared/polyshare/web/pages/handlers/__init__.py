@@ -1,1 +1,0 @@
-"""The handlers of the function page. `web.pages` renders their answers."""

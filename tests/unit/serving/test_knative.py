@@ -1,0 +1,23 @@
+import json
+
+import yaml
+
+from polyshare.cli import main
+from polyshare.serving.commands.serve import serve
+from tests.support.served_model import REF
+
+
+def test_service_has_the_options_and_the_trust_root_but_no_token(late, capsys):
+    options = ["--max-age", "10min", "--fall-back", "--option", "a=b", "--port", "9"]
+    assert main(["serve", REF, *options, "--knative", "example.org/serve:1"]) == 0
+    printed = capsys.readouterr().out
+    trust, service = yaml.safe_load_all(printed)
+    (container,) = service["spec"]["template"]["spec"]["containers"]
+    assert late.profile.token not in printed
+    assert json.loads(trust["data"]["trust.json"]) == late.profile.ledger
+    assert (service["metadata"]["name"], container["image"]) == ("late-production", "example.org/serve:1")
+
+    arguments = [word.replace("/etc/polyshare/trust.json", __file__) for word in container["args"][1:]]
+    found = serve.make_context("serve", arguments).params
+    assert (found["model"], found["max_age"], found["fall_back"], found["options"]) == (REF, 600, True, ("a=b",))
+    assert found["port"] == container["ports"][0]["containerPort"]

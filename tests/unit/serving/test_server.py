@@ -1,0 +1,192 @@
+"""The routes of `polyshare serve`, with a real translation."""
+
+import base64
+import gzip
+import io
+import json
+
+import numpy as np
+import pytest
+from cloudevents.conversion import to_binary, to_structured
+from cloudevents.http import CloudEvent, from_http
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from openapi_spec_validator import validate
+from PIL import Image
+
+from polyshare.client import Client
+from polyshare.errors import Unavailable
+from polyshare.inference import Predictor
+from polyshare.serving.server.call import LARGEST_BODY
+from tests.support.echo_model import echo_model
+from tests.support.parcels import from_german_excel, text
+from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
+
+INFER = "/v2/models/late/infer"
+CSV = {"content-type": "text/csv"}
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats() | st.text(st.characters(), max_size=5),
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from([*ROWS[0], "X"]), inner, max_size=3),
+    max_leaves=6,
+)
+
+
+@pytest.fixture(scope="module")
+def model(tmp_path_factory):
+    with late_registry(tmp_path_factory.mktemp("late")) as late, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", late.environ["XDG_STATE_HOME"])
+        return Client(late.profile).load(REF)
+
+
+def revoked():
+    raise Unavailable("it is revoked")
+
+
+def labels(document):
+    return [row["label"] for row in document["predictions"]]
+
+
+def tensors(rows=ROWS):
+    kinds = {"town": "BYTES", "shipped": "BYTES", "weight": "FP64", "price": "INT32"}
+    return [
+        {"name": name, "datatype": kind, "shape": [len(rows)], "data": [row[name] for row in rows]}
+        for name, kind in kinds.items()
+    ]
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        {"json": ROWS},
+        {"json": {name: [row[name] for row in ROWS] for name in ROWS[0]}},
+        {"content": text(PARCELS), "headers": CSV},
+        {"content": from_german_excel(PARCELS), "headers": CSV},
+        {"content": "\n".join(map(json.dumps, ROWS)), "headers": {"content-type": "application/x-ndjson"}},
+    ],
+)
+def test_each_form_of_rows_gets_the_same_answer_with_its_version(model, request_):
+    answer = call(model, "/predict", **request_)
+    found = answer.json()
+    assert labels(found) == LABELS
+    assert [row["probabilities"]["yes"] for row in found["predictions"]] == pytest.approx(PROBABILITIES[:, 1])
+    assert found["model"] == answer.headers["polyshare-model"] == "acme/late@1"
+    assert found["contract"] == answer.headers["polyshare-contract"] == model.contract
+
+
+@pytest.mark.parametrize(
+    ("request_", "status", "detail"),
+    [
+        ({"json": [ROWS[0], ROWS[1] | {"weight": "heavy"}]}, 400, "row 2, column 'weight'"),
+        ({"json": [{"town": "Ashby"}]}, 400, "'shipped'"),
+        ({"json": ROWS, "params": {"dates": "never"}}, 400, "dates is"),
+        ({"content": "[{"}, 400, "not JSON"),
+        ({"json": __file__}, 400, "column"),  # a text, and no path
+        ({"data": {"town": "Ashby"}, "method": "POST"}, 400, "send application/json"),
+        ({"json": ROWS, "headers": {"content-encoding": "gzip"}}, 400, "uncompressed"),
+        ({"content": gzip.compress(text(PARCELS).encode()), "headers": CSV}, 400, "uncompressed"),
+        ({"json": ROWS, "headers": {"ce-id": "1"}}, 400, "ce-source"),
+        ({"content": bytes(LARGEST_BODY + 1)}, 413, "larger than"),
+        ({}, 405, "allowed: POST"),
+    ],
+)
+def test_bad_request_gets_its_reason(model, request_, status, detail):
+    answer = call(model, "/predict", **request_)
+    assert (answer.status_code, answer.headers["content-type"]) == (status, "application/problem+json")
+    assert detail in answer.json()["detail"]
+
+
+@settings(max_examples=60)
+@given(value=VALUES, column=st.sampled_from(list(ROWS[0])), field=st.sampled_from(["data", "shape", "name"]))
+def test_no_json_is_a_server_error(model, value, column, field):
+    first, *others = tensors(ROWS[:1])
+    event = {"specversion": "1.0", "id": value, "source": "s", "type": "t", "subject": value, "data": ROWS[:1]}
+    for path, body, media_type in (
+        ("/predict", value, "application/json"),
+        ("/predict", [ROWS[0] | {column: value}], "application/json"),
+        ("/predict", event, "application/cloudevents+json"),
+        (INFER, {"inputs": [first | {field: value}, *others]}, "application/json"),
+        (INFER, {"inputs": [first, others[0], others[1] | {field: value}, others[2]]}, "application/json"),
+    ):
+        answer = call(model, path, content=json.dumps(body), headers={"content-type": media_type})
+        assert answer.status_code in (200, 400), (body, answer.text)
+
+
+@pytest.mark.parametrize("encode", [to_binary, to_structured])
+def test_event_gets_an_event(model, encode):
+    attributes = {"type": "parcel.shipped", "source": "depot", "id": "7", "subject": "p1"}
+    headers, body = encode(CloudEvent(attributes, ROWS))
+    answer = call(model, "/", content=body, headers=headers)
+    reply = from_http(answer.headers, answer.content)
+    assert ("ce-id" in answer.headers) == (encode is to_binary)
+    assert (reply["type"], reply["subject"], reply["causationid"]) == ("polyshare.model.predicted", "p1", "7")
+    assert labels(reply.data) == LABELS
+
+    again = call(model, "/", content=body, headers=headers)
+    assert from_http(again.headers, again.content)["id"] == reply["id"]
+    assert call(model, "/", content=answer.content, headers=answer.headers).status_code == 204
+
+
+@pytest.mark.parametrize(
+    "data", [{"data": text(PARCELS)}, {"data_base64": base64.b64encode(from_german_excel(PARCELS)).decode()}]
+)
+def test_structured_event_can_have_csv(model, data):
+    event = {"specversion": "1.0", "id": "1", "source": "s", "type": "t", "datacontenttype": "text/csv", **data}
+    headers = {"content-type": "application/cloudevents+json", "ce-id": "1"}  # some senders repeat attributes
+    answer = call(model, "/", content=json.dumps(event | {"subject": "€"}), headers=headers)
+    assert labels(answer.json()["data"]) == LABELS
+
+
+def test_open_inference_protocol_takes_raw_columns(model):
+    inputs = call(model, "/v2/models/late/versions/1").json()["inputs"]
+    assert [(one["name"], one["datatype"]) for one in inputs][::2] == [("town", "BYTES"), ("weight", "FP64")]
+    found = call(model, INFER, json={"id": "a", "inputs": tensors(), "outputs": [{"name": "label"}]}).json()
+    assert found["outputs"] == [{"name": "label", "shape": [5], "datatype": "BYTES", "data": LABELS}]
+    assert (found["id"], found["model_version"], found["parameters"]["contract"]) == ("a", "1", model.contract)
+
+    assert "in version 1" in call(model, "/v2/models/late/versions/2/ready").json()["error"]
+    assert "only the model late" in call(model, "/v2/models/acme/late/ready").json()["error"]
+    rounded = call(model, INFER, json={"inputs": tensors([ROWS[0] | {"price": 1.5}])})
+    assert (rounded.status_code, "'price'" in rounded.json()["error"]) == (400, True)
+
+
+def test_image_is_a_body_or_a_binary_input(tmp_path):
+    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float32", 3, 2, 2)), {}))
+    Image.new("RGB", (2, 2), "red").save(file := io.BytesIO(), "PNG")
+    image, red = file.getvalue(), np.repeat([1.0, 0, 0], 4).tolist()
+    (found,) = call(model, "/predict", content=image, headers={"content-type": "image/png"}).json()["predictions"]
+    assert np.ravel(list(found.values())).tolist() == red
+
+    binary = len(image).to_bytes(4, "little") + image
+    tensor = {"name": "image", "datatype": "BYTES", "shape": [1], "parameters": {"binary_data_size": len(binary)}}
+    header = json.dumps({"inputs": [tensor]}).encode()
+    answer = call(model, INFER, content=header + binary, headers={"inference-header-content-length": str(len(header))})
+    assert answer.json()["outputs"][0]["data"] == red
+
+
+def test_token_guards_all_but_the_probes(model):
+    paths = call(model, "/openapi.json").json()["paths"]
+    for path, methods in paths.items():
+        method = "post" if "post" in methods else "get"
+        request = {"method": method, "token": "secret", "headers": {"authorization": "Bearer wrong"}}
+        status = call(model, path.format(name="late", version=1), **request).status_code
+        assert status == (200 if methods[method].get("security") == [] else 401), path
+    assert call(model, "/predict", token="secret", json=ROWS, headers={"authorization": "Bearer secret"}).is_success
+
+
+def test_without_a_model_it_lives_but_is_not_ready():
+    assert [call(revoked, path).status_code for path in ("/healthz", "/readyz", "/v2/health/ready")] == [200, 503, 503]
+    answer = call(revoked, "/predict", json=ROWS)
+    assert (answer.status_code, answer.json()["detail"]) == (503, "it is revoked")
+
+
+def test_request_that_began_before_a_recall_gets_no_answer(model):
+    models = [model]
+
+    assert call(lambda: models.pop() if models else revoked(), "/predict", json=ROWS).status_code == 503
+
+
+def test_openapi_document_is_valid_and_has_the_columns(model):
+    document = call(model, "/openapi.json").json()
+    validate(document)
+    rows = document["paths"]["/predict"]["post"]["requestBody"]["content"]["application/json"]["schema"]
+    assert rows["items"]["required"] == list(ROWS[0])
