@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.operations.governance.erasure import ERASURE_COMPLETE, PURGED
+from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED
 from polyshare.stack.seaweedfs.weed import index_draft
 from tests.support.machine import PARTS, Machine, s3, wait_until
 

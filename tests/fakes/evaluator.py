@@ -4,6 +4,7 @@ import json
 import tempfile
 from pathlib import Path
 
+from polyshare.domain.evaluation import FILE, PROBLEM
 from polyshare.jobs import evaluation
 from polyshare.jobs.contract import Layout
 from polyshare.sandbox.limits import Limits
@@ -28,9 +29,9 @@ def evaluate(options, inputs):
             request = Request.of(json.loads((layout.config / "options.json").read_bytes()))
             found = score(layout.channel("translation"), layout.channel("test"), request, trained)
         except Failure as failure:
-            return {}, {evaluation.PROBLEM: failure.problem}, str(failure)
+            return {}, {PROBLEM: failure.problem}, str(failure)
         if trained:
             (layout.output / "seen.json").write_text(json.dumps(found.pop("seen")))
-        (layout.output / evaluation.FILE).write_text(json.dumps(found))
+        (layout.output / FILE).write_text(json.dumps(found))
         metadata = evaluation.keep_result(layout)
-        return {evaluation.FILE: (layout.model / evaluation.FILE).read_bytes()}, metadata, ""
+        return {FILE: (layout.model / FILE).read_bytes()}, metadata, ""

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.attestations import attestations_of
 from polyshare.catalogue.tables import (
     aliases,
     assets,
@@ -29,7 +30,6 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import PolyshareError
 from polyshare.ledger.record import COMPLETED, Record, result_digest, revocation_digest
 from polyshare.operations.access import find
-from polyshare.operations.governance.attestations import attestations_of
 from polyshare.operations.governance.recall import LEFT_BEHIND
 from polyshare.ports import Bucket
 from polyshare.verify.attestations import digest

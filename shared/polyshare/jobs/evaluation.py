@@ -11,19 +11,19 @@ import msgspec
 
 from polyshare.api import Scoring
 from polyshare.domain.channels import TEST, TRAINED, TRANSLATION
+from polyshare.domain.evaluation import FILE, MAX_BYTES, OPTIONS
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
 from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE, SEEN_ROWS
 from polyshare.errors import Invalid, printable
+from polyshare.hardware.run import read_certificate
 from polyshare.jobs.contract import Layout
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run
 from polyshare.translation import untrusted_files
+from polyshare.translation.runs import REPEATABLE
 
-FILE, MAX_BYTES = "evaluation.json", 1024 * 1024
 _SEEN_FILE = "seen.json"  # apart from the result, which can then be repeated without the training's datasets
-PROBLEM = "problem"  # a field of a failed evaluation's result: the kind of its failure
-OPTIONS = "by", "least_rows", "blind"  # of a request, besides its parameters
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
 _MOST_WARNINGS, _LONGEST_TEXT = 8, 300
 
@@ -37,10 +37,6 @@ class Failure(msgspec.Struct, frozen=True):
 
 def run_of(environment: Prepared, layout: Layout, options: Mapping[str, Any], limits: Limits, log: Path) -> Run:
     """Set up the run. `options` has `parameters` and the OPTIONS. Raises Invalid."""
-    # Late, because the functions import this module too.
-    from polyshare.hardware.run import read_certificate
-    from polyshare.translation.runs import REPEATABLE
-
     rules = read_certificate(layout.channel(TRANSLATION) / "certificate.json").rules()
     chosen = {name: options[name] for name in ("parameters", *OPTIONS)}
     (layout.config / "options.json").write_bytes(msgspec.json.encode({"rules": rules, **chosen}))

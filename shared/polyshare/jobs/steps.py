@@ -13,6 +13,7 @@ from typing import Any
 import httpx
 
 from polyshare.api import JobDocument
+from polyshare.domain.evaluation import PROBLEM
 from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS
@@ -391,7 +392,7 @@ class _Attempt:
         report = self._publish(self._log.parent, "there is no log")
         if finished.status != "done":
             failure = evaluation.failure_of(self._layout, sizing.with_advice(finished, self._document, self._limits))
-            return self.failure(failure.message, report) | {"metadata": {evaluation.PROBLEM: failure.problem}}
+            return self.failure(failure.message, report) | {"metadata": {PROBLEM: failure.problem}}
         metadata = evaluation.keep_result(self._layout)
         entries = self._publish(self._layout.model, "the evaluation has no result")
         return self._completion("evaluated", entries, metadata, report=report)

@@ -18,6 +18,7 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.channels import TEST, TRANSLATION
+from polyshare.domain.evaluation import PROBLEM
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.scores import (
     CLASS,
@@ -31,7 +32,6 @@ from polyshare.domain.scores import (
     rounded,
 )
 from polyshare.errors import Invalid
-from polyshare.jobs.evaluation import PROBLEM
 from polyshare.operations.evaluation_rule import (
     Condition,
     has_input,

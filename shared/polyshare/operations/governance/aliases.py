@@ -10,6 +10,7 @@ import sqlalchemy as sa
 
 from polyshare.api import Aliases, AliasMove, Require, SetAlias, SignedMove, Unrequire
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.moves import Move, newest_move
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
@@ -19,7 +20,7 @@ from polyshare.operations.access import find, note, organisation_of
 from polyshare.operations.documents import MOVE
 from polyshare.operations.evaluations import requirements
 from polyshare.operations.governance.govern import governed
-from polyshare.operations.governance.moves import Move, lock_aliases, newest_move, seal
+from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.rule import readable
 from polyshare.operations.webhooks.queue import announce
 

@@ -16,10 +16,10 @@ from polyshare import events
 from polyshare.api import Attest, Attestation
 from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.attestations import attestations_of
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import attestations, writes
 from polyshare.context import Ports
-from polyshare.domain import decoding
 from polyshare.domain.assets import COMPLETE, Caller, Role
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.ledger.record import MOST_ATTESTATIONS
@@ -86,12 +86,6 @@ def add(
     note(connection, caller, "attest", asset, ports.clock.now(), detail={"outcome": made.outcome, "for": organisation})
     journal.append(connection, ports, asset.id, "attest", {"attestation": change})
     outbox.append(connection, events.ASSET_ATTESTED, subject=asset.id, ports=ports)
-
-
-def attestations_of(connection: sa.Connection, asset: str) -> list[Attestation]:
-    """All statements about an asset, oldest first."""
-    mine = sa.select(attestations.c.statement).where(attestations.c.asset == asset).order_by(attestations.c.row)
-    return [decoding.convert(one, Attestation) for one in connection.scalars(mine)]
 
 
 def queue_attestations(connection: sa.Connection, ports: Ports, asset: str) -> int:

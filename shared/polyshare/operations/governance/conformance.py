@@ -22,8 +22,8 @@ from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid
 from polyshare.operations.access import find, organisation_of
 from polyshare.operations.governance.attestations import add, attestable, seal
-from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.rule import NOT_ERASED, readable
+from polyshare.operations.uploads.blobs import part_digests
 
 KEY = "conformance"  # of an api.Conformance in a stored attestation
 _PAGE = 100

@@ -14,6 +14,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED, add_stage, has_stage
 from polyshare.catalogue.tables import assets, files, jobs, multiparts, stages, uploads
 from polyshare.context import Ports
 from polyshare.errors import Conflict
@@ -25,8 +26,6 @@ from polyshare.operations.uploads.blobs import below, parts_key, prefix
 from polyshare.operations.uploads.parts import forget_parts
 from polyshare.ports import Bucket
 
-ERASURE_COMPLETE = "erasure complete"  # a stage
-PURGED = "purged"  # the stage before it on the embedded stack; its detail names copies that remain
 _RETRY_SECONDS, _RETAINED_SECONDS = 60.0, 3600.0
 _KEYS_IN_USE = sa.select(files.c.key).join(assets, assets.c.id == files.c.asset).where(assets.c.erased.is_(None))
 
@@ -84,16 +83,6 @@ def finish_erasing(ports: Ports, asset: str) -> None:
 def settling_seconds(ports: Ports) -> float:
     """The time after which earlier requests and signed URLs can no longer write."""
     return ports.settings.hung_seconds + ports.settings.url_seconds
-
-
-def has_stage(asset: str | sa.ColumnElement[str], stage: str) -> sa.Exists:
-    return sa.exists().where(stages.c.asset == asset, stages.c.stage == stage)
-
-
-def add_stage(connection: sa.Connection, asset: str, stage: str, now: float, detail: str | None = None) -> None:
-    """Add a stage, unless the asset has it."""
-    if not connection.scalar(sa.select(has_stage(asset, stage))):
-        connection.execute(stages.insert().values(asset=asset, stage=stage, at=now, detail=detail))
 
 
 def _find_remains(connection: sa.Connection, asset: str) -> _Remains:

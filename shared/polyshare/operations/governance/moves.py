@@ -10,10 +10,11 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare import events
-from polyshare.api import AliasDocument, SealedMove, SignedMove
+from polyshare.api import SealedMove, SignedMove
 from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.locks import lock, lock_asset
+from polyshare.catalogue.moves import Move, end_of_chain
 from polyshare.catalogue.tables import MOVE_ENTRY, aliases, assets, writes
 from polyshare.context import Ports
 from polyshare.domain import decoding
@@ -25,12 +26,10 @@ from polyshare.verify.signature import signing_key
 
 RECORDED = "alias record"  # a change in the journal: the record of a move that an earlier release made
 
-Move = sa.Row[Any]
 
 _KEY = aliases.c.organisation, aliases.c.name, aliases.c.alias
 _others = aliases.alias()
 _SAME_ALIAS = [_others.c[column.name] == column for column in _KEY]
-_WITH_STATE = sa.select(aliases, writes.c.state).outerjoin(writes, writes.c.asset == aliases.c.id)
 # Moves of earlier releases that still count. A removal needs a record only to end a chain.
 UNRECORDED = (
     sa.select(aliases.c.asset)
@@ -50,18 +49,6 @@ def lock_aliases(connection: sa.Connection, asset: Asset) -> None:
     lock(connection, f"alias {asset.organisation}/{asset.name}")
 
 
-def newest_move(connection: sa.Connection, asset: Asset, alias: str) -> Move | None:
-    """The newest move of an alias of the asset's name, with the `state` of its write."""
-    return connection.execute(_newest(asset, alias)).first()
-
-
-def alias_document(move: Move) -> AliasDocument | None:
-    """None until a move of an earlier release has its record."""
-    if move.sealed is None:
-        return None
-    return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == "done")
-
-
 def seal(
     connection: sa.Connection,
     ports: Ports,
@@ -75,7 +62,7 @@ def seal(
 
     Raises Conflict if the signature is for another place in the chain, Invalid if it is wrong.
     """
-    last = connection.execute(_newest(asset, alias).where(writes.c.state != "rejected")).first()
+    last = end_of_chain(connection, asset, alias)
     move = SealedMove(
         reference=f"{asset.organisation}/{asset.name}@{alias}",
         asset=None if removed else asset.on_ledger[1],
@@ -153,11 +140,6 @@ def _chain(moves: Sequence[Move], anchored: set[str]) -> list[Move]:
         chain.append(max(candidates, key=lambda move: (move.id in anchored, move.address in following, move.at)))
         address = chain[-1].address
     return chain
-
-
-def _newest(asset: Asset, alias: str) -> sa.Select[Any]:
-    mine = aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, aliases.c.alias == alias
-    return _WITH_STATE.where(*mine).order_by(aliases.c.at.desc()).limit(1)
 
 
 def _check_signature(move: SealedMove, signed: SignedMove) -> None:

@@ -20,21 +20,20 @@ from polyshare.catalogue.jobs import STARTED, Inbox, Job, JobState, find_job, mo
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
-from polyshare.domain import decoding
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.channels import CODE, channel_files, shadowed
+from polyshare.domain.evaluation import OPTIONS
 from polyshare.domain.hashing import part_count
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
-from polyshare.jobs import evaluation
 from polyshare.operations.access import note_reader, requester
 from polyshare.operations.evaluation_rule import evaluable, partner_of_evaluation
 from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.stopping import last_stage, stop_reason
 from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import readable, standing
-from polyshare.operations.uploads.blobs import key_of, parts_key
+from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
 
@@ -85,7 +84,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         options = "opset", "dtype", "example", "file", "max_loss"
         document.translate = {name: request[name] for name in options if name in request}
     if row.action is Action.EVALUATE:
-        document.evaluate = {name: request[name] for name in ("parameters", *evaluation.OPTIONS)}
+        document.evaluate = {name: request[name] for name in ("parameters", *OPTIONS)}
     return document
 
 
@@ -238,11 +237,6 @@ def uploads_of(row: Job) -> list[str]:
 
 def _upload(job: str, attempt: int) -> str:
     return f"{job.replace('-', '')}{attempt:04d}"
-
-
-def part_digests(ports: Ports, key: str) -> list[str]:
-    """The hexadecimal part digests of a multipart blob."""
-    return decoding.decode(ports.store().get(Bucket.BLOBS, parts_key(key)), list[str])
 
 
 def _lost_checkpoints(ports: Ports, row: Job, asset: Asset) -> list[dict[str, Any]]:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 from polyshare.api import AssetDocument, RelativeResult
+from polyshare.catalogue.stages import was_translated
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, State
 from polyshare.domain.manifest import LIST
@@ -16,7 +17,6 @@ from polyshare.operations.reading import content
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.status import status
-from polyshare.operations.registration.translations import was_translated
 from polyshare.verify.versions import outcome_nodes
 
 

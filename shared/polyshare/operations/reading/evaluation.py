@@ -9,8 +9,8 @@ from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
+from polyshare.domain.evaluation import FILE, MAX_BYTES
 from polyshare.errors import NotFound
-from polyshare.jobs.evaluation import FILE, MAX_BYTES
 from polyshare.operations.evaluations.views import seen
 from polyshare.operations.reading.fetch_asset import read_file
 

@@ -18,21 +18,22 @@ from polyshare.api import (
     RequestDocument,
     ResultDocument,
     RevokedDocument,
+    SealedMove,
 )
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.attestations import attestations_of
+from polyshare.catalogue.moves import Move, newest_move
 from polyshare.catalogue.tables import files
 from polyshare.context import Ports
+from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Visibility, alias_in
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import Listed
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import find_content, note_reader
-from polyshare.operations.governance.attestations import attestations_of
-from polyshare.operations.governance.moves import alias_document, newest_move
-from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.reading.lineage import ancestry
-from polyshare.operations.uploads.blobs import opened_list
+from polyshare.operations.uploads.blobs import opened_list, part_digests
 from polyshare.ports import Bucket
 
 SCHEMA = "polyshare/asset/1"
@@ -100,7 +101,14 @@ def _find_with_move(
         if move is None:
             return asset, None
         if move.asset == asset.id and not move.removed:  # otherwise it moved between the two queries
-            return asset, alias_document(move)
+            return asset, _alias_document(move)
+
+
+def _alias_document(move: Move) -> AliasDocument | None:
+    """None until a move of an earlier release has its record."""
+    if move.sealed is None:
+        return None
+    return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == "done")
 
 
 def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) -> list[DownloadUrl]:

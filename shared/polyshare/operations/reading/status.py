@@ -9,13 +9,13 @@ import sqlalchemy as sa
 from polyshare.api import Queue, QueuedJob, Stage, Status
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
+from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
 from polyshare.operations.access import chosen_translation, find
-from polyshare.operations.governance.erasure import ERASURE_COMPLETE, has_stage
 from polyshare.operations.rule import readable, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for

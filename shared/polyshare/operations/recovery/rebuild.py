@@ -16,6 +16,7 @@ from polyshare import events
 from polyshare.catalogue import outbox, search
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import JobState, add_job
+from polyshare.catalogue.stages import was_translated
 from polyshare.catalogue.tables import assets, files, idempotency, inbox_drops, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Access, Action, Kind, State
@@ -35,7 +36,6 @@ from polyshare.operations.governance.govern import replace_grant
 from polyshare.operations.governance.recall import REGISTRY, forget, queue_revocation
 from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.registration.register import queue_registration
-from polyshare.operations.registration.translations import was_translated
 from polyshare.ports import AssetState
 
 

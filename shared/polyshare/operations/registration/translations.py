@@ -17,6 +17,7 @@ from polyshare.api import (
 from polyshare.catalogue.assets import Asset, find_asset
 from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.stages import has_translation_stage, was_translated
 from polyshare.catalogue.tables import assets, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role, State
@@ -111,16 +112,8 @@ def translate_trained(ports: Ports, asset: str) -> None:
         stage, detail = "not translated", error.message
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, model.id)
-        if not _has_translation_stage(connection, model.id):
+        if not has_translation_stage(connection, model.id):
             connection.execute(stages.insert().values(asset=model.id, stage=stage, at=ports.clock.now(), detail=detail))
-
-
-def was_translated(connection: sa.Connection, model: str) -> bool:
-    """Whether a model has a translation, failed or not, or was found not to be translatable."""
-    registered = sa.select(assets.c.id).join(parents, parents.c.asset == assets.c.id)
-    registered = registered.where(parents.c.parent == model, assets.c.kind == Kind.TRANSLATION)
-    first = connection.execute(registered.where(assets.c.record.is_not(None)).limit(1)).first()
-    return first is not None or _has_translation_stage(connection, model)
 
 
 def _model(connection: sa.Connection, caller: Caller, body: Translate, now: float) -> Asset:
@@ -235,13 +228,6 @@ def _declaration(
         # Concurrent requests get the same asset. The number keeps later ones from getting an unusable translation.
         once=f"translate:{model.id}:{choices}:{earlier}",
     )
-
-
-def _has_translation_stage(connection: sa.Connection, model: str) -> bool:
-    query = sa.select(stages.c.row).where(
-        stages.c.asset == model, stages.c.stage.in_(("translation registered", "not translated"))
-    )
-    return connection.execute(query.limit(1)).first() is not None
 
 
 def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:

@@ -12,6 +12,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import files
 from polyshare.context import Ports
+from polyshare.domain import decoding
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import Listing
 from polyshare.domain.manifest import Entry
@@ -77,3 +78,8 @@ def stored_keys(ports: Ports, organisation: str, upload: str) -> dict[str, str]:
         if size == str(item.size):
             found[start + "-".join([size, *more[:2]])] = item.key
     return found
+
+
+def part_digests(ports: Ports, key: str) -> list[str]:
+    """The hexadecimal part digests of a multipart blob."""
+    return decoding.decode(ports.store().get(Bucket.BLOBS, parts_key(key)), list[str])

@@ -15,13 +15,13 @@ from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.access import organisation_of
 from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.reading import content
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import locate, note_read
 from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.models import register_model
 from polyshare.operations.registration.staging import Staging
+from polyshare.operations.uploads.blobs import part_digests
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, path_of
 from polyshare.page.visitors import check_publisher

@@ -12,16 +12,10 @@ import sqlalchemy as sa
 
 from polyshare.bootstrap import build, open_store
 from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED, add_stage, has_stage
 from polyshare.catalogue.tables import assets, inbox_drops, jobs, parents
 from polyshare.errors import Unavailable
-from polyshare.operations.governance.erasure import (
-    ERASURE_COMPLETE,
-    PURGED,
-    add_stage,
-    finish_erasing,
-    has_stage,
-    settling_seconds,
-)
+from polyshare.operations.governance.erasure import finish_erasing, settling_seconds
 from polyshare.operations.inbox.history import is_ingested_again
 from polyshare.ports import Bucket
 from polyshare.sandbox.supervision import scratch

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from polyshare.catalogue.stages import ERASURE_COMPLETE
 from polyshare.catalogue.tables import assets, files, stages
-from polyshare.operations.governance.erasure import ERASURE_COMPLETE
 from polyshare.operations.inbox.sources import name_of, status_key
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket

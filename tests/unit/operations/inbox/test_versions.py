@@ -7,8 +7,8 @@ import json
 import pytest
 import sqlalchemy as sa
 
+from polyshare.catalogue.stages import ERASURE_COMPLETE
 from polyshare.catalogue.tables import assets, stages
-from polyshare.operations.governance.erasure import ERASURE_COMPLETE
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, World
 

@@ -20,8 +20,8 @@ from polyshare.errors import Conflict, Invalid, TooLarge
 from polyshare.integrations.huggingface.bodies import Change, Object, Operation
 from polyshare.integrations.huggingface.operations.large_files import has_its_sha256
 from polyshare.integrations.huggingface.operations.repositories import EntryNotFound, Repository
-from polyshare.operations.jobs.requests import part_digests
 from polyshare.operations.registration.staging import Staging
+from polyshare.operations.uploads.blobs import part_digests
 from polyshare.ports import Bucket
 from polyshare.verify.document import DOCUMENT
 
