@@ -15,6 +15,7 @@ import msgspec
 
 from polyshare import AsyncClient, Client, Model, cli, errors, verify
 from polyshare.cli.examples import examples_of
+from polyshare.cli.table import COMMANDS
 from polyshare.client import Profile
 from polyshare.settings import Settings
 from polyshare.stack.embedded.parts import _CHOICES
@@ -176,7 +177,7 @@ def _title(kind: type) -> str:
 
 def _commands() -> Iterator[str]:
     yield "# Commands"
-    yield _table(("topic", "commands"), ((topic, ", ".join(map(_link, of))) for topic, of in cli._COMMANDS.items()))
+    yield _table(("topic", "commands"), ((topic, ", ".join(map(_link, of))) for topic, of in COMMANDS.items()))
     yield "Every command has `--help`, and `--json` to print JSON. REF [names an asset](../use.md#naming-assets)."
     yield re.sub(r'(eval ".*")', r"`\1`", cli.polyshare.epilog or "")
     yield from _subcommands(cli.polyshare, ())

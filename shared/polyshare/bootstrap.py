@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from polyshare.store.keys import RoleCredentials, StaticCredentials
     from polyshare.store.s3 import S3Store
 
+InboxKeys = Callable[[str], InboxCredentials]  # issues the keys of an organisation
 
 _ending = threading.Event()
 
@@ -61,8 +62,8 @@ def close() -> None:
         ports().close()
 
 
-def build(settings: Settings) -> Ports:
-    """Raises Misconfigured."""
+def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
+    """The embedded stack passes `inbox_keys`, because it runs the store itself. Raises Misconfigured."""
     relay, telemetry = Relay(), Telemetry(os.environ)
     store = cache(lambda: open_store(settings))
     catalogue = Catalogue(settings.database, pool=settings.database_pool)
@@ -81,7 +82,7 @@ def build(settings: Settings) -> Ports:
         inbox=cache(lambda: _inbox(settings, store)),
         runner=cache(lambda: _runner(settings)),
         ledger=cache(lambda: _ledger(settings)),
-        inbox_credentials=lambda organisation: _inbox_credentials(settings, organisation),
+        inbox_credentials=lambda organisation: _inbox_credentials(settings, inbox_keys, organisation),
         gather=gather,
         free_bytes=lambda: free_bytes(settings.s3_folder) if settings.s3_folder else None,
         count_request=RequestCounter().count,
@@ -193,7 +194,7 @@ def _ledger(settings: Settings) -> Ledger:
     return ChainLedger.from_settings(settings)
 
 
-def _inbox_credentials(settings: Settings, organisation: str) -> InboxCredentials:
+def _inbox_credentials(settings: Settings, store_keys: InboxKeys | None, organisation: str) -> InboxCredentials:
     if settings.inbox_url:
         raise Misconfigured(
             f"the inbox {settings.inbox_url} has no keys of its own: grant access to {organisation}/ in its cloud"
@@ -203,8 +204,6 @@ def _inbox_credentials(settings: Settings, organisation: str) -> InboxCredential
         from polyshare.store.inbox_session import inbox_session
 
         return inbox_session(settings, _keys(settings), organisation)
-    if not settings.data:
+    if store_keys is None:
         raise Misconfigured("inbox credentials need a role: set POLYSHARE_INBOX_ROLE (docs/deploy.md)")
-    from polyshare.stack.seaweedfs.inbox_keys import inbox_credentials
-
-    return inbox_credentials(Path(settings.data), settings, organisation)
+    return store_keys(organisation)

@@ -12,12 +12,11 @@ import gc
 import os
 import sys
 from collections.abc import Sequence
-from importlib import import_module
 from io import TextIOWrapper
 
 import click
 
-from polyshare.cli.examples import add_examples
+from polyshare.cli import table
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided
 
@@ -27,110 +26,18 @@ USAGE = 64
 INTERRUPTED = 130
 _EXTRA_OF_PACKAGE = {"mlflow": "mlflow", "fsspec": "files"}
 
-_COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
-    "Start": {
-        "up": ("cli.start.stack:up", "run a registry on this machine"),
-        "web": ("cli.start.access:web", "open the registry's page in a browser"),
-        "invite": ("cli.start.access:invite", "let somebody else use your registry"),
-        "join": ("cli.start.access:join", "accept an invitation"),
-        "down": ("cli.start.stack:down", "stop the registry on this machine"),
-        "login": ("cli.start.access:login", "log in to a registry on this or another machine"),
-        "token": ("cli.start.access:token", "print your token; create, list and revoke tokens for machines"),
-        "doctor": ("cli.start.doctor:doctor", "diagnose this machine and its registry"),
-    },
-    "Register": {
-        "dataset": ("cli.register.add:dataset", "register a dataset"),
-        "model": ("cli.register.add:model", "train a model on the platform, or register a finished one"),
-        "edit": ("cli.register.edit:edit", "correct the metadata of an asset, as a new version"),
-        "cancel": ("cli.register.cancel:cancel", "cancel an upload, a training or a translation"),
-        "translate": ("cli.register.translate:translate", "translate a model to ONNX"),
-        "inbox": ("cli.register.add:inbox", "register datasets with any S3 client"),
-    },
-    "Find": {
-        "list": ("cli.find.assets:list_", "list and search assets"),
-        "show": ("cli.find.assets:show", "show an asset: its state, scores, inputs and files"),
-        "status": ("cli.find.follow:status", "show the progress of a registration, training or translation"),
-        "logs": ("cli.find.trainings:logs", "print the log of a training or translation"),
-        "compare": ("cli.find.trainings:compare", "show models side by side"),
-        "diff": ("cli.find.diff:diff", "compare the files of an asset with another asset or a folder"),
-        "lineage": ("cli.find.assets:lineage", "show what an asset was made from, and what was made from it"),
-        "webhook": ("cli.find.webhooks:webhook", "get an HTTP request when an asset changes"),
-    },
-    "Evaluate": {
-        "evaluate": ("cli.evaluate.evaluate:evaluate", "score a model on a dataset"),
-        "evaluations": ("cli.evaluate.lists:evaluations", "list the evaluations of a model, or on a dataset"),
-        "leaderboard": ("cli.evaluate.lists:leaderboard", "rank models by their scores on a dataset"),
-    },
-    "Use": {
-        "fetch": ("cli.use.fetch:fetch", "download and verify an asset"),
-        "verify": ("cli.use.verify:verify", "check files against the ledger, without trusting whoever sent them"),
-        "prove": ("cli.use.verify:prove", "write a proof of an asset, to send along with its files"),
-        "export": (
-            "cli.use.export:export",
-            "describe an asset for other tools: signatures, provenance, SBOM, Croissant",
-        ),
-        "reproduce": (
-            "cli.use.reproduce:reproduce",
-            "repeat a training or an evaluation here, and compare the results",
-        ),
-        "disclose": ("cli.use.verify:disclose", "prove chosen metadata fields without revealing the others"),
-        "verifier": ("cli.use.verify:verifier", "write a web page that verifies files offline"),
-        "audit-ledger": (
-            "cli.use.audit_ledger:audit_ledger",
-            "check that the registry hides no records, and invents none",
-        ),
-        "trust": ("cli.use.trust:trust", "choose the ledger and the keys that verify trusts"),
-        "run": ("cli.use.hardware:run", "predict with a model on this machine"),
-        "serve": ("cli.use.serve:serve", "serve a model's predictions over HTTP"),
-        "conform": (
-            "cli.use.hardware:conform",
-            "check that an ONNX translation gives the same outputs on this hardware",
-        ),
-    },
-    "Share": {
-        "visibility": ("cli.share.govern:visibility", "make an asset private, visible to its organisation, or public"),
-        "share": ("cli.share.govern:share", "let another organisation read an asset, or evaluate on it"),
-        "unshare": ("cli.share.govern:unshare", "end another organisation's access to an asset"),
-        "grants": ("cli.share.govern:grants", "list the organisations that can read an asset"),
-        "alias": ("cli.share.aliases:alias", "give a version a movable name, such as production"),
-        "revoke": ("cli.share.recall:revoke", "warn everyone, permanently, not to use an asset"),
-        "erase": ("cli.share.recall:erase", "delete the files of an asset permanently"),
-        "prune": ("cli.share.prune:prune", "erase the old versions of a name"),
-        "audit": ("cli.share.govern:audit", "show who did what in an organisation"),
-    },
-    "Operate": {
-        "queue": ("cli.operate.queue:queue", "show the running and waiting jobs"),
-        "usage": ("cli.operate.usage:usage", "show the stored bytes by organisation and name"),
-        "env": ("cli.operate.environments:env", "list, install and remove the environments of jobs"),
-        "service": ("cli.operate.service:service", "run a registry as a service of this machine"),
-        "backup": ("cli.operate.backup:backup", "back up the registry on this machine to a folder"),
-        "restore": ("cli.operate.backup:restore", "restore a registry from a backup"),
-        "check": ("cli.operate.check:check", "find damaged files and records in a registry or a backup"),
-        "rebuild": ("cli.operate.rebuild:rebuild", "rebuild the database from the object store and the ledger"),
-        "upgrade": ("upgrade.command:upgrade", "convert a registry of release 0.1.0"),
-        "witness": ("cli.operate.witness:witness", "let independent witnesses sign the ledger's history, or be one"),
-        "ledger": ("cli.operate.ledger:ledger", "deploy the contracts; manage their writers and owner"),
-    },
-}
-
 
 class _Commands(click.Group):
     """Imports a command when it is called."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return [name for section in _COMMANDS.values() for name in section]
+        return list(table.PLACES)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        for section in _COMMANDS.values():
-            if cmd_name in section:
-                module, _, attribute = section[cmd_name][0].partition(":")
-                command: click.Command = getattr(import_module(f"polyshare.{module}"), attribute)
-                add_examples(command, cmd_name)
-                return command
-        return None
+        return table.load(cmd_name) if cmd_name in table.PLACES else None
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for title, section in _COMMANDS.items():
+        for title, section in table.COMMANDS.items():
             with formatter.section(title):
                 formatter.write_dl([(name, text) for name, (_, text) in section.items()])
 

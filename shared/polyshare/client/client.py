@@ -134,12 +134,14 @@ class Client:
         """
         from polyshare.client.registration import folders
         from polyshare.client.registration.request import Details
+        from polyshare.integrations import origins
 
         details = Details(name, organisation, metadata or {}, visibility, sign, unset)
         selection, progress = Selection(include, exclude), progress or default_progress()
-        return folders.add_dataset(
-            self._connection, path, details, selection, progress, follow_links=follow_links, split=split
-        )
+        with origins.local(path, progress, selection) as origin:
+            return folders.add_dataset(
+                self._connection, origin, details, selection, progress, follow_links=follow_links, split=split
+            )
 
     def import_model(
         self,
@@ -168,19 +170,14 @@ class Client:
         """
         from polyshare.client.registration import folders
         from polyshare.client.registration.request import Details
+        from polyshare.integrations import origins
 
         details = Details(name, organisation, metadata or {}, visibility, sign, unset)
         selection, progress = Selection(include, exclude), progress or default_progress()
-        return folders.import_model(
-            self._connection,
-            path,
-            details,
-            selection,
-            progress,
-            follow_links=follow_links,
-            trained_on=trained_on,
-            all_formats=all_formats,
-        )
+        with origins.local(path, progress, selection, all_formats=all_formats) as origin:
+            return folders.import_model(
+                self._connection, origin, details, selection, progress, follow_links=follow_links, trained_on=trained_on
+            )
 
     def add_model(
         self,

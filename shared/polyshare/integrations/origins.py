@@ -7,6 +7,7 @@ import tempfile
 import unicodedata
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ from urllib.parse import unquote, urlsplit, urlunsplit
 
 import httpx
 
+from polyshare.client.registration.origin import Origin
 from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress
 from polyshare.domain.manifest import check_path, is_own
@@ -25,14 +27,14 @@ from polyshare.integrations.huggingface import origin as hub
 @contextmanager
 def local(
     source: str | PathLike[str], progress: Progress, selection: Selection | None = None, *, all_formats: bool = True
-) -> Iterator[tuple[Path, dict[str, Any]]]:
-    """The local path of a source, and its origin as metadata.
+) -> Iterator[Origin]:
+    """The files of a source on this machine, until the end of the block.
 
     A URL that fsspec supports is downloaded first. `#sha256=<hex>` at its end is checked. mlflow://NAME/VERSION is a
     model version of an MLflow registry. Without `all_formats`, the Hub's weights come in one format.
     """
     if not isinstance(source, str) or "://" not in source:
-        yield Path(source), {}
+        yield Origin(Path(source))
         return
     url, _, sha256 = source.partition("#sha256=")
     if url.startswith("http://") and not sha256:
@@ -41,12 +43,13 @@ def local(
         if source.startswith("mlflow://"):
             from polyshare.integrations.mlflow import origin as mlflow_registry  # late: MLflow is optional
 
-            yield mlflow_registry.download(source, Path(folder))
+            yield Origin(*mlflow_registry.download(source, Path(folder)))
             return
         found, fields = _download(url, Path(folder), progress, selection or Selection(), all_formats)
         if sha256 and (not found.is_file() or next(sha256_files([found])).hex() != sha256.lower()):
             raise Mismatch(f"{url} is not a file with SHA-256 {sha256}")
-        yield found, {"origin": _public(source), **fields}
+        choose_name = partial(hub.default_name, source, progress=progress) if hub.is_repository(source) else None
+        yield Origin(found, {"origin": _public(source), **fields}, choose_name)
 
 
 def _public(source: str) -> str:

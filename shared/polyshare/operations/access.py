@@ -5,7 +5,7 @@ Without read access, an asset appears not to exist: both cases raise the same No
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, TypeAlias
 
 import sqlalchemy as sa
@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, find_asset, read_asset
 from polyshare.catalogue.jobs import Job
 from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants
-from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Reference, Role, State, check_name
+from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluation_rule import governs_with_evaluations, reads_evaluation
@@ -22,6 +22,7 @@ from polyshare.operations.rule import (
     granted_to,
     is_offered,
     models_of,
+    readable,
     reader,
     standing,
     translates,
@@ -91,6 +92,14 @@ def find_where(connection: sa.Connection, reference: str, condition: sa.ColumnEl
     statements, values = _named(reference)
     found = (find_asset(connection, statement.where(condition), values) for statement in statements)
     return next(filter(None, found), None)
+
+
+def find_at_address(
+    connection: sa.Connection, caller: Caller, address: str, kinds: Collection[Kind], now: float
+) -> Asset | None:
+    """The asset of one of these kinds whose contract has this address, if the caller has read access."""
+    wanted = has_address(address.lower()), assets.c.kind.in_(kinds), readable(caller, now)
+    return find_asset(connection, sa.select(assets).where(*wanted))
 
 
 def find_content(

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import hashlib
+from functools import partial
+from http.server import SimpleHTTPRequestHandler
 from pathlib import Path
-from typing import Any
 
 import fsspec
 import pytest
@@ -13,22 +14,29 @@ from polyshare import errors
 from polyshare.disk.progress import Silent
 from polyshare.disk.scan import scan
 from polyshare.integrations.origins import local
+from tests.support.http_server import listening
 
 
 def test_a_folder_is_downloaded_for_the_registration() -> None:
     fsspec.filesystem("memory").pipe({"/origin/a/x": b"1", "/origin/.hidden": b"2", "/origin/y": b"3"})
-    with local("memory://origin", Silent()) as (folder, fields):
+    with local("memory://origin", Silent()) as origin:
+        folder = origin.path
         assert [(folder / path).read_bytes() for path in ("a/x", "y", ".hidden")] == [b"1", b"3", b""]
         assert scan(folder)[1] == [".hidden"]
-        assert fields == {"origin": "memory://origin"}
+        assert origin.metadata == {"origin": "memory://origin"}
     assert not folder.exists()
 
 
-def test_the_hash_of_a_url_is_checked(store: Any) -> None:
-    store.objects["/model.bin"] = b"weights"
-    url = f"{store.url}/model.bin"
-    with local(f"{url}#sha256={hashlib.sha256(b'weights').hexdigest()}", Silent()) as (file, _):
-        assert (file.name, file.read_bytes()) == ("model.bin", b"weights")
+@pytest.fixture
+def url(tmp_path):
+    (tmp_path / "model.bin").write_bytes(b"weights")
+    with listening(partial(SimpleHTTPRequestHandler, directory=tmp_path)) as server:
+        yield f"{server}/model.bin"
+
+
+def test_the_hash_of_a_url_is_checked(url: str) -> None:
+    with local(f"{url}#sha256={hashlib.sha256(b'weights').hexdigest()}", Silent()) as origin:
+        assert (origin.path.name, origin.path.read_bytes()) == ("model.bin", b"weights")
     with (
         pytest.raises(errors.Mismatch, match="is not a file with SHA-256"),
         local(f"{url}#sha256={'0' * 64}", Silent()),

@@ -101,18 +101,14 @@ def _row(asset: Listed, columns: Sequence[str]) -> list[str]:
 @click.argument("ref")
 @click.option("--hashes", is_flag=True, help="Also show the digests of the files, and the contract on the ledger.")
 @click.option("--files", is_flag=True, help="Only list all files, in the form of sha256sum.")
-@click.option("--kserve", is_flag=True, help="Only print a manifest for KServe, which serves the ONNX translation.")
 @with_json
-def show(out: Output, ref: str, hashes: bool, files: bool, kserve: bool) -> None:
+def show(out: Output, ref: str, hashes: bool, files: bool) -> None:
     """Show an asset: its state, scores, inputs, ONNX translation and files.
 
     REF is org/name for the newest version, org/name@3, org/name@alias, or a UUID.
     """
     if files:
         _list_files(out, ref)
-        return
-    if kserve:
-        _print_manifest(out, ref)
         return
 
     with out.client() as client:
@@ -139,19 +135,6 @@ def _list_files(out: Output, ref: str) -> None:
             click.echo_via_pager(lines)
         else:
             sys.stdout.writelines(lines)
-
-
-def _print_manifest(out: Output, ref: str) -> None:
-    from polyshare.integrations.exports.formats import manifest
-
-    with out.client() as client:
-        text = manifest(client, ref)
-
-    def print_text() -> None:
-        for line in text.splitlines():
-            echo(line)
-
-    out.answer({"manifest": text}, print_text)
 
 
 @click.command()

@@ -270,46 +270,14 @@ def add_model(
 @SIGN
 @_selecting
 @with_json
-def import_model(
-    out: Output,
-    path: Path | str,
-    trained_on: tuple[str, ...],
-    all_formats: bool,
-    name: str | None,
-    organisation: str | None,
-    metadata: tuple[str, ...],
-    unset: tuple[str, ...],
-    visibility: Visibility | None,
-    sign: Path | None,
-    **selection: Any,
-) -> None:
+def import_model(out: Output, path: Path | str, metadata: tuple[str, ...], **options: Any) -> None:
     """Register a model that was trained elsewhere. It is always labelled as imported.
 
-    PATH can be a URL: hf://ORG/NAME, s3://BUCKET/FOLDER, or https://…#sha256=HEX. mlflow://NAME imports all versions
-    of a model from the MLflow registry that MLFLOW_TRACKING_URI names; mlflow:// imports all models.
+    PATH can be a URL: hf://ORG/NAME, s3://BUCKET/FOLDER, or https://…#sha256=HEX.
     """
-    options: dict[str, Any] = {
-        "trained_on": trained_on,
-        "name": name,
-        "organisation": organisation,
-        "metadata": pairs(metadata, "--meta"),
-        "unset": unset,
-        "visibility": visibility,
-        "sign": sign,
-        "progress": out.progress,
-        **selection,
-    }
+    given_fields = pairs(metadata, "--meta")
     with out.client() as client:
-        if str(path).startswith("mlflow://"):
-            from polyshare.integrations.mlflow.importing import import_versions
-
-            versions = []
-            for one in import_versions(client, str(path), **options):
-                versions.append(one)
-                out.note(f"registered {reference(one)}")
-            out.answer(versions, lambda: echo(f"{len(versions)} versions imported"))
-            return
-        registered = client.import_model(path, all_formats=all_formats, **options)
+        registered = client.import_model(path, metadata=given_fields, progress=out.progress, **options)
     out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference(registered)}"))
 
 

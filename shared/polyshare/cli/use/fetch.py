@@ -12,14 +12,6 @@ from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
 from polyshare.errors import Conflict
-from polyshare.serving.commands.follow import (
-    FOLLOW_OPTIONS,
-    Follow,
-    configure_logs,
-    refuse_given,
-    watch_link,
-    with_follow,
-)
 
 if TYPE_CHECKING:
     from polyshare.api import AssetDocument
@@ -45,9 +37,6 @@ if TYPE_CHECKING:
 @click.option("--force", is_flag=True, help="Overwrite local files that differ from the asset's, and list them.")
 @click.option("--onnx", is_flag=True, help="Fetch a model's ONNX translation instead of its own files.")
 @max_age_option
-@click.option("--watch", is_flag=True, help="Keep running, and keep a link at the destination on the current version.")
-@click.option("--exec", "command", metavar="COMMAND", help="With --watch: run this shell command after each change.")
-@with_follow
 @with_json
 def fetch(
     out: Output,
@@ -58,22 +47,11 @@ def fetch(
     force: bool,
     onnx: bool,
     max_age: int | None,
-    watch: bool,
-    command: str | None,
-    follow: Follow,
 ) -> None:
     """Download and verify an asset's files, or only some: files, folders, or patterns such as '*.csv'.
 
     After an interruption, run the same command to resume. A folder with another version of the same name is updated.
-
-    With --watch, the destination is a link. It is switched when the alias moves, and removed when the version is
-    revoked. The options from --exec to --trust need --watch.
     """
-    if watch:
-        refuse_given(("paths", "part", "force"), "does not work with --watch")
-        configure_logs(out)
-        watch_link(ref, output, command, follow, max_age, onnx=onnx)
-    refuse_given(("command", *FOLLOW_OPTIONS), "needs --watch")
     with out.client() as client:
         document = client.document(ref)
         name = document.name or document.id

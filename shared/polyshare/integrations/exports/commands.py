@@ -1,4 +1,4 @@
-"""export."""
+"""export, and show --kserve."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from polyshare.cli.extension import Plain
 from polyshare.cli.output import Output, echo, style, with_json
 
 _FORMATS = ["model-signing", "provenance", "cyclonedx", "croissant", "mlmodel"]
@@ -30,3 +31,22 @@ def export(out: Output, ref: str, form: str, key: Path | None, output: Path | No
     output.write_bytes(data)
     answer = {"file": str(output), "bytes": len(data), "format": form}
     out.answer(answer, lambda: echo(f"{style('wrote', fg='green', bold=True)} {output}, {len(data):,} bytes"))
+
+
+@click.command()
+@click.option("--kserve", is_flag=True, help="Only print a manifest for KServe, which serves the ONNX translation.")
+@with_json
+def kserve(out: Output, plain: Plain, ref: str, files: bool, kserve: bool, **_: object) -> int | None:
+    if files or not kserve:
+        return plain()
+    from polyshare.integrations.exports.formats import manifest
+
+    with out.client() as client:
+        text = manifest(client, ref)
+
+    def print_text() -> None:
+        for line in text.splitlines():
+            echo(line)
+
+    out.answer({"manifest": text}, print_text)
+    return None

@@ -12,7 +12,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import AssetDocument, RegisterImportedModel, RegisterModel
-from polyshare.catalogue.assets import Asset, find_asset, find_assets
+from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, State
@@ -21,7 +21,7 @@ from polyshare.domain.manifest import Entry, check_path
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
 from polyshare.integrations.mlaas import bodies
 from polyshare.ledger.record import trust_root
-from polyshare.operations.access import find, has_address, organisation_of
+from polyshare.operations.access import find, find_at_address, organisation_of
 from polyshare.operations.reading import fetch_asset as fetch
 from polyshare.operations.reading.prove import contract
 from polyshare.operations.registration.environments import pin_current
@@ -30,7 +30,6 @@ from polyshare.operations.registration.models import register_model
 from polyshare.operations.registration.register import confirm, uploading
 from polyshare.operations.registration.reserve import details_of, is_reserved, reserve
 from polyshare.operations.registration.staging import Staging
-from polyshare.operations.rule import readable
 from polyshare.operations.storage.room import check_room
 from polyshare.verify import Report
 from polyshare.verify.steps import Steps
@@ -242,12 +241,7 @@ def at_address(ports: Ports, caller: Caller, address: str, type: str | None = No
     """The asset whose contract has this address. Raises NotFound, also without read access."""
     kinds = [kind_of(type)] if type else list(KINDS.values())
     with ports.catalogue.reading() as connection:
-        row = find_asset(
-            connection,
-            sa.select(assets).where(
-                has_address(address.lower()), assets.c.kind.in_(kinds), readable(caller, ports.clock.now())
-            ),
-        )
+        row = find_at_address(connection, caller, address, kinds, ports.clock.now())
     if row is None:
         raise NotFound(f"there is no contract {address[:100]!r} of a {type or 'dataset or model'} that you can read")
     return row

@@ -11,8 +11,9 @@ from urllib.parse import urlencode
 from msgspec import Meta
 
 from polyshare import api
-from polyshare.errors import Invalid
-from polyshare.integrations.mlaas.operations import at_address
+from polyshare.domain.assets import Kind
+from polyshare.errors import Invalid, NotFound
+from polyshare.operations.access import find_at_address
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.listing import KINDS, listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
@@ -55,7 +56,7 @@ def home(call: Call) -> Answer:
     if looks_like_an_id(text):
         return Answer(303, Redirect(path_of(text)))
     if re.fullmatch("0x[0-9a-fA-F]{40}", text):
-        return Answer(303, Redirect(path_of(at_address(call.ports, call.caller, text).id)))
+        return Answer(303, Redirect(path_of(_at_address(call, text))))
     found = _search(call, text, query)
     known = summaries(call.ports, found.assets)
     values = {
@@ -142,3 +143,13 @@ def _columns(listed: Sequence[api.Listed], known: Mapping[str, Summary]) -> list
     )
     metrics = formats.headlines(name for name, _ in counts.most_common(_METRICS))
     return list(dict.fromkeys([*metrics, *named]))
+
+
+def _at_address(call: Call, address: str) -> str:
+    """The id of the dataset or model whose contract has this address. Raises NotFound, also without read access."""
+    kinds = Kind.DATASET, Kind.MODEL, Kind.IMPORTED_MODEL
+    with call.ports.catalogue.reading() as connection:
+        asset = find_at_address(connection, call.caller, address, kinds, call.ports.clock.now())
+    if asset is None:
+        raise NotFound(f"there is no contract {address!r} of a dataset or model that you can read")
+    return asset.id

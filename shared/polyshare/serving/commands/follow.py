@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from polyshare.client.copies import Policy, Registry
     from polyshare.client.profile import Profile
 
-FOLLOW_OPTIONS = ("interval", "fall_back", "allow_revoked", "trust")
 _Command = Callable[..., int | None]
 
 
@@ -80,24 +79,6 @@ def with_follow(command: _Command) -> _Command:
         return command(*args, follow=Follow(seconds, fall_back, allow_revoked, trust), **more)
 
     return wrapped
-
-
-def watch_link(
-    ref: str, path: Path | None, command: str | None, follow: Follow, max_age: int | None, *, onnx: bool
-) -> NoReturn:
-    """Keep a link on the current version, until the process is ended."""
-    from polyshare.domain.assets import Reference
-    from polyshare.serving.follower import Follower
-    from polyshare.serving.link import Link
-    from polyshare.serving.shelf import Shelf
-
-    name = Reference.parse(ref).name or ref
-    link = Link(path or Path(f"{name}-onnx" if onnx else name), command)
-    registry = follow.registry(max_age, onnx=onnx)
-    shelf = Shelf(link.copies, registry.describe(ref))
-    follower = Follower(registry, ref, shelf, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
-    follower.start(follow.interval)
-    follower.run(follow.interval)
 
 
 def given(names: Collection[str]) -> list[click.Parameter]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -15,11 +16,13 @@ from starlette.responses import RedirectResponse
 from starlette.routing import BaseRoute, Match, Mount, Route
 from starlette.types import Scope
 
+from polyshare.bootstrap import build
 from polyshare.settings import Settings
 from polyshare.stack.embedded.issuer import issuer_routes
 from polyshare.stack.embedded.relay import relay_routes
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import HOST
+from polyshare.stack.seaweedfs.inbox_keys import inbox_credentials
 from polyshare.stack.seaweedfs.webhook import notification_routes
 from polyshare.web import FUNCTIONS
 from polyshare.web.serve import source
@@ -31,6 +34,9 @@ def create() -> Starlette:
     settings = Settings.read(os.environ)
     make: Callable[[str, str, str], Starlette] = create_asgi_app
     apps = {name: make(name, str(source(name)), "http") for name in FUNCTIONS}
+    ports = build(settings, partial(inbox_credentials, Path(settings.data), settings))
+    for app in apps.values():
+        app.state.ports = ports
     routes: list[BaseRoute] = [_Named(f"/{name}", app=app) for name, app in apps.items()]
     routes += issuer_routes(Layout(Path(settings.data)))
     routes += notification_routes(settings)

@@ -97,7 +97,7 @@ async def send_events(ports: Ports) -> None:
 
 
 def ports_of(request: Request) -> Ports:
-    """The application's own ports, if set (by tests); otherwise those of this process."""
+    """The application's own ports, if the embedded stack or a test set them; otherwise those of this process."""
     own: Ports | None = getattr(request.app.state, "ports", None)
     return own or bootstrap.ports()
 

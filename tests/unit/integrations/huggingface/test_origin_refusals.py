@@ -69,8 +69,8 @@ def endpoint(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 
 
 def download(url: str) -> bytes:
-    with local(url, Silent()) as (folder, _):
-        return (folder / "model.bin").read_bytes()
+    with local(url, Silent()) as origin:
+        return (origin.path / "model.bin").read_bytes()
 
 
 @pytest.mark.parametrize(

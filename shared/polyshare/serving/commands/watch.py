@@ -1,0 +1,58 @@
+"""fetch --watch."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import NoReturn
+
+import click
+
+from polyshare.cli.extension import Plain
+from polyshare.cli.output import Output, with_json
+from polyshare.serving.commands.follow import Follow, configure_logs, refuse_given, with_follow
+
+
+@click.command()
+@click.option("--watch", is_flag=True, help="Keep running, and keep a link at the destination on the current version.")
+@click.option("--exec", "command", metavar="COMMAND", help="With --watch: run this shell command after each change.")
+@with_follow
+@with_json
+def watch(
+    out: Output,
+    plain: Plain,
+    ref: str,
+    output: Path | None,
+    onnx: bool,
+    max_age: int | None,
+    watch: bool,
+    command: str | None,
+    follow: Follow,
+    **_: object,
+) -> int | None:
+    """With --watch, the destination is a link. It is switched when the alias moves, and removed when the version is
+    revoked. The options from --exec to --trust need --watch.
+    """
+    if watch:
+        refuse_given(("paths", "part", "force"), "does not work with --watch")
+        configure_logs(out)
+        _keep_link(ref, output, command, follow, max_age, onnx=onnx)
+    refuse_given(("command", "interval", "fall_back", "allow_revoked", "trust"), "needs --watch")
+    return plain()
+
+
+def _keep_link(
+    ref: str, path: Path | None, command: str | None, follow: Follow, max_age: int | None, *, onnx: bool
+) -> NoReturn:
+    """Keep a link on the current version, until the process is ended."""
+    from polyshare.domain.assets import Reference
+    from polyshare.serving.follower import Follower
+    from polyshare.serving.link import Link
+    from polyshare.serving.shelf import Shelf
+
+    name = Reference.parse(ref).name or ref
+    link = Link(path or Path(f"{name}-onnx" if onnx else name), command)
+    registry = follow.registry(max_age, onnx=onnx)
+    shelf = Shelf(link.copies, registry.describe(ref))
+    follower = Follower(registry, ref, shelf, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
+    follower.start(follow.interval)
+    follower.run(follow.interval)
