@@ -16,7 +16,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain import decoding
-from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility
+from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility, reference_of
 
 _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.UPLOADING: (),
@@ -97,7 +97,7 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def reference(self) -> str:
         """org/name@version, or the UUID of an asset without a name."""
-        return f"{self.organisation}/{self.name}@{self.version}" if self.name and self.version else self.id
+        return reference_of(self)
 
     @property
     def is_finished(self) -> bool:

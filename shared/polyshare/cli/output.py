@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from polyshare.domain.assets import Reference, reference_of
 from polyshare.domain.scores import show_score
 from polyshare.errors import NotFound, printable
 
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from rich.progress import Progress as RichProgress
     from rich.progress import TaskID
 
-    from polyshare.api import AssetDocument, Registered, Status
     from polyshare.client import Client
 
 _ESCAPE = os.urandom(8).hex()  # replaces the escape character in our own styles; untrusted text can't contain it
@@ -205,17 +205,10 @@ def when(at: float) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
 
 
-def reference(asset: AssetDocument | Registered | Status) -> str:
-    """The REF of exactly this asset, for a suggested command: `org/name@version`, or else its UUID."""
-    if asset.name and asset.version:
-        return f"{asset.organisation}/{asset.name}@{asset.version}"
-    return asset.id
-
-
 def look_up_reference(client: Client, asset_id: str) -> str:
-    """As `reference`, if only the UUID is known."""
+    """As `reference_of`, if only the UUID is known."""
     try:
-        return reference(client.status(asset_id))
+        return reference_of(client.status(asset_id))
     except NotFound:  # an admin can govern a private asset without read access
         return asset_id
 
@@ -224,4 +217,4 @@ def label(organisation: str | None, name: str | None, version: int | None, other
     """`org/name@version`, or `otherwise` for an asset without a name. An upload has no version yet."""
     if not name:
         return otherwise
-    return f"{organisation}/{name}@{version}" if version else f"{organisation}/{name}"
+    return str(Reference(organisation=organisation, name=name, version=version))

@@ -14,7 +14,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.proofs import documents
 from polyshare.client.proofs.ledger import proof_source, trusted
 from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Kind
+from polyshare.domain.assets import Kind, reference_of
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
@@ -181,8 +181,7 @@ def _reason(report: Report, outcome: Outcome) -> str:
 def _identify(document: AssetDocument) -> tuple[str, str]:
     """The name and the contract of a checked document's version: for a translation, those of its model."""
     if document.kind != Kind.TRANSLATION.label:
-        name = f"{document.organisation}/{document.name}@{document.version}" if document.name else document.id
-        return name, document.address
+        return reference_of(document), document.address
     contract = "0x" + Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record)).parents[0].hex()
     model = next((one for one in document.lineage if one.address.lower() == contract), None)
     if model is None or model.withheld or model.record is None:

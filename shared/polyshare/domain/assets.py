@@ -7,6 +7,7 @@ import re
 import uuid
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from polyshare.errors import Invalid
 
@@ -179,6 +180,14 @@ class Reference:
     version: int | None = None
     alias: str | None = None
 
+    def __str__(self) -> str:
+        """The text that `parse` reads."""
+        if self.id is not None:
+            return self.id
+        which = self.alias or self.version
+        full_name = f"{self.organisation}/{self.name}"
+        return f"{full_name}@{which}" if which else full_name
+
     @classmethod
     def parse(cls, text: str) -> Reference:
         """Raises Invalid."""
@@ -203,3 +212,28 @@ class Reference:
             version=int(which) if is_version else None,
             alias=which if at and not is_version else None,
         )
+
+
+class Named(Protocol):
+    """Any description of an asset, such as its row, its document or its status."""
+
+    @property
+    def id(self) -> str | None: ...
+    @property
+    def organisation(self) -> str | None: ...
+    @property
+    def name(self) -> str | None: ...
+    @property
+    def version(self) -> int | None: ...
+
+
+def reference_of(asset: Named) -> str:
+    """The reference to exactly this asset: `org/name@version`, or its UUID if it has no name or no version yet."""
+    if asset.name and asset.version:
+        return str(Reference(organisation=asset.organisation, name=asset.name, version=asset.version))
+    return str(asset.id)
+
+
+def alias_reference(asset: Named, alias: str) -> str:
+    """`org/name@alias` for the name of an asset."""
+    return str(Reference(organisation=asset.organisation, name=asset.name, alias=alias))

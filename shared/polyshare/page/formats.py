@@ -6,6 +6,8 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
+from polyshare.domain.assets import Reference
+
 _HEADLINES = ("accuracy", "f1", "r2", "rmse", "auc", "roc_auc", "mae", "balanced_accuracy", "loss")
 
 
@@ -32,15 +34,10 @@ def headlines(names: Iterable[str]) -> list[str]:
     return sorted((name for name in names if not name.endswith(("_rows", "_baseline", "_previous"))), key=rank)
 
 
-def reference(asset: Any) -> str:
-    """`org/name@version`, or the UUID of an asset without a name."""
-    return f"{asset.organisation}/{asset.name}@{asset.version}" if asset.name and asset.version else str(asset.id)
-
-
 def label(asset: Any, family: Iterable[Any] = ()) -> str:
     """A name for people. A translation has none of its own, so it gets that of its model in `family`."""
     if asset.name:
-        return reference(asset) if asset.version else f"{asset.organisation}/{asset.name}"
+        return str(Reference(organisation=asset.organisation, name=asset.name, version=asset.version))
     if asset.kind != "translation":
         return f"{asset.kind.replace('_', ' ')} {asset.id[-8:]}"
     known = {one.address: one for one in family}

@@ -10,8 +10,9 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from starlette.requests import Request
 from starlette.responses import Response
 
-from polyshare.domain.assets import ANONYMOUS
+from polyshare.domain.assets import ANONYMOUS, reference_of
 from polyshare.domain.scores import show_ranks, show_score
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.page import formats
 from polyshare.page.answers import File, Page, Redirect
@@ -100,8 +101,14 @@ def _templates() -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    for name in ("size", "date", "headlines", "reference", "label"):
-        found.filters[name] = getattr(formats, name)
-    found.filters |= {"rounded": show_score, "ranks": show_ranks}
+    found.filters |= {
+        "date": formats.date,
+        "headlines": formats.headlines,
+        "label": formats.label,
+        "ranks": show_ranks,
+        "reference": reference_of,
+        "rounded": show_score,
+        "size": show_bytes,
+    }
     found.globals["polyshare_version"] = version("polyshare")
     return found

@@ -15,6 +15,7 @@ import sqlalchemy as sa
 from polyshare.bootstrap import build
 from polyshare.catalogue import migrate, tables
 from polyshare.context import Ports
+from polyshare.domain.assets import reference_of
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, NotFound, TooLarge
 from polyshare.operations.recovery.rebuild import rebuild
@@ -61,7 +62,7 @@ def _convert(former: Former, root: TrustRoot, ports: Ports, say: Say) -> None:
         raise Misconfigured("the old trust root's registry is not on this chain: check POLYSHARE_LEDGER_RPC")
     _begin(ports, set(ids))
     for number, asset in enumerate(map(former.asset, ids), 1):
-        name = f"{asset.organisation}/{asset.name}@{asset.version}" if asset.name else asset.id
+        name = reference_of(asset)
         say(f"converting {number} of {len(ids)}: {name}")
         try:
             check_record(former, asset, root, ports.ledger().asset(bytes.fromhex(asset.on_ledger[1][2:])))

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof
+from polyshare.domain.assets import reference_of
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Contents, Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest
@@ -158,8 +159,7 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     if own := known.get(document.address):
         for role, address in zip(own.roles, own.parents, strict=True):
             parent = known.get(address)
-            named = f"{parent.organisation}/{parent.name}@{parent.version}" if parent and parent.name else address
-            found[f"input {role}"] = named
+            found[f"input {role}"] = reference_of(parent) if parent and parent.name else address
     if document.request is not None and document.result is None:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()

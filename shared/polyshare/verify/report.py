@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from polyshare.api import AssetDocument, ResultDocument, RevokedDocument
-from polyshare.domain.assets import Kind
+from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.notebook_tables import table
 from polyshare.domain.scores import METRICS, OVERLAP, SEEN_ROWS
@@ -130,7 +130,7 @@ class Report:
         document = self.document
         if document is None:
             return ""
-        name = f"{document.organisation}/{document.name}@{document.version}" if document.name else document.id
+        name = reference_of(document)
         is_proven = _claim(self, "", _REGISTERED, "").outcome == Outcome.PROVEN
         return f"{document.kind.replace('_', ' ')} {name}" + ("" if is_proven else " (name not proven)")
 

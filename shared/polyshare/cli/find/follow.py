@@ -14,8 +14,8 @@ from polyshare.api import AssetDocument, Status
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report, print_title, verdict
 from polyshare.cli.find.stages import describe_stage
-from polyshare.cli.output import Output, echo, fields, following, label, reference, style, warn, when, with_json
-from polyshare.domain.assets import COMPLETE
+from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
+from polyshare.domain.assets import COMPLETE, reference_of
 from polyshare.errors import printable
 
 if TYPE_CHECKING:
@@ -140,9 +140,9 @@ def _print_outcome(found: Status, *, is_announced: bool = False) -> None:
 
 def _print_withdrawal(found: Status) -> None:
     if found.revoked:
-        echo(style("REVOKED", fg="red", bold=True) + f": polyshare show {reference(found)}")
+        echo(style("REVOKED", fg="red", bold=True) + f": polyshare show {reference_of(found)}")
     elif found.sources_revoked:
-        echo(style("made from a REVOKED asset", fg="red", bold=True) + f": polyshare lineage {reference(found)}")
+        echo(style("made from a REVOKED asset", fg="red", bold=True) + f": polyshare lineage {reference_of(found)}")
     if found.erased:
         progress = "complete" if found.erasure_complete else "not complete yet"
         echo(f"its files were erased; the erasure is {progress}")
@@ -163,12 +163,12 @@ def _print_job(found: Status) -> None:
 
 def _suggest_next_command(found: Status) -> None:
     if not found.finished:
-        following(f"polyshare status {reference(found)} --follow")
+        following(f"polyshare status {reference_of(found)} --follow")
     elif found.report and found.state == "failed":
-        following(f"polyshare fetch {reference(found)} --part report")
+        following(f"polyshare fetch {reference_of(found)} --part report")
     elif found.state in COMPLETE and not found.erased:
         command = "show" if found.state in ("trained", "evaluated") else "fetch"
-        following(f"polyshare {command} {reference(found)}")
+        following(f"polyshare {command} {reference_of(found)}")
 
 
 def _code(found: Status) -> int:

@@ -20,14 +20,13 @@ from polyshare.cli.output import (
     following,
     heading,
     label,
-    reference,
     style,
     when,
     with_json,
 )
 from polyshare.cli.register.trial import answer_trial
 from polyshare.cli.units import duration, size
-from polyshare.domain.assets import Visibility
+from polyshare.domain.assets import Visibility, reference_of
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.values import read_metadata, read_pairs, read_parameter
 from polyshare.errors import Invalid
@@ -127,7 +126,7 @@ def add_dataset(
             progress=out.progress,
             **selection,
         )
-    train = f"polyshare model add --dataset {reference(registered)} --image uv:sklearn --name NAME --follow"
+    train = f"polyshare model add --dataset {reference_of(registered)} --image uv:sklearn --name NAME --follow"
     out.answer(registered, lambda: print_registered(registered, train))
 
 
@@ -252,7 +251,8 @@ def add_model(
             if not out.as_json:
                 print_registered(registered)
             return follow_asset(out, client, registered.id, is_announced=True)
-    out.answer(registered, lambda: print_registered(registered, f"polyshare status {reference(registered)} --follow"))
+    next_command = f"polyshare status {reference_of(registered)} --follow"
+    out.answer(registered, lambda: print_registered(registered, next_command))
     return None
 
 
@@ -278,7 +278,7 @@ def import_model(out: Output, path: Path | str, metadata: tuple[str, ...], **opt
     given_fields = pairs(metadata, "--meta")
     with out.client() as client:
         registered = client.import_model(path, metadata=given_fields, progress=out.progress, **options)
-    out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference(registered)}"))
+    out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference_of(registered)}"))
 
 
 @click.group()

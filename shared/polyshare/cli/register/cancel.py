@@ -6,7 +6,8 @@ from contextlib import suppress
 
 import click
 
-from polyshare.cli.output import Output, echo, following, reference, style, with_json
+from polyshare.cli.output import Output, echo, following, style, with_json
+from polyshare.domain.assets import reference_of
 from polyshare.errors import NotFound
 
 
@@ -28,8 +29,8 @@ def cancel(out: Output, ref: str) -> None:
         echo(f"{style('cancelled', bold=True)} {ref}")
         if status and status.state != "failed":
             echo("the training is still saving its work")
-            following(f"polyshare status {reference(status)} --follow")
+            following(f"polyshare status {reference_of(status)} --follow")
         elif status and status.report:
-            following(f"polyshare fetch {reference(status)} --part report")
+            following(f"polyshare fetch {reference_of(status)} --part report")
 
     out.answer(found, print_text)

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import click
 
-from polyshare.cli.output import Output, reference, with_json
+from polyshare.cli.output import Output, with_json
 from polyshare.cli.register.add import META, SIGN, UNSET, pairs, print_registered
+from polyshare.domain.assets import reference_of
 
 
 @click.command()
@@ -25,4 +26,4 @@ def edit(out: Output, ref: str, metadata: tuple[str, ...], unset: tuple[str, ...
     values = pairs(metadata, "--meta")
     with out.client() as client:
         registered = client.edit(ref, metadata=values, unset=unset, sign=sign, progress=out.progress)
-    out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference(registered)}"))
+    out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference_of(registered)}"))

@@ -14,12 +14,12 @@ from polyshare.cli.output import (
     following,
     label,
     look_up_reference,
-    reference,
     style,
     table,
     warn,
     with_json,
 )
+from polyshare.domain.assets import reference_of
 from polyshare.errors import Conflict, printable
 
 _DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affected.")
@@ -70,7 +70,7 @@ def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
     with out.client() as client:
         if yes is None:
             asset = client.status(ref)
-            what = printable(reference(asset))
+            what = printable(reference_of(asset))
             if asset.translation:
                 what += " and its translations"
             try:

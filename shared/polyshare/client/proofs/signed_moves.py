@@ -10,7 +10,7 @@ from polyshare.client.auth.signing import sign
 from polyshare.client.connection import Connection
 from polyshare.client.endpoint import segment
 from polyshare.client.proofs.documents import checked_document
-from polyshare.domain.assets import check_alias
+from polyshare.domain.assets import alias_reference, check_alias
 from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.moves import statement
 
@@ -21,7 +21,7 @@ def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path) ->
     document = checked_document(connection, ref)
     if document.name is None:
         raise Invalid(f"{ref} has no name, so its versions can't have aliases")
-    reference, path = f"{document.organisation}/{document.name}@{alias}", segment(document.id)
+    reference, path = alias_reference(document, alias), segment(document.id)
 
     def send(previous: str | None) -> api.Aliases:
         salt = secrets.token_hex(32)

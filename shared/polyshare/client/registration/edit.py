@@ -17,7 +17,7 @@ from polyshare.client.registration import next_metadata
 from polyshare.client.registration.request import Details, signed
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
-from polyshare.domain.assets import Visibility
+from polyshare.domain.assets import Visibility, reference_of
 from polyshare.domain.inheritance import Fields
 from polyshare.domain.listing import Listing
 from polyshare.domain.metadata import Scalar
@@ -34,7 +34,7 @@ def edit(connection: Connection, ref: str, details: Details, progress: Progress)
     if details.sign is None and encode(fields, order="sorted") == encode(inheritance.stated(before), order="sorted"):
         raise Conflict(f"{ref} already has this metadata: change a field with --meta, or remove one with --unset")
     if details.sign is None and FIELD in before:
-        progress.note(f"{next_metadata.label(document)} is signed, but the new version is not: that needs --sign")
+        progress.note(f"{reference_of(document)} is signed, but the new version is not: that needs --sign")
     assert document.content is not None
     root = bytes.fromhex(document.content.root)
     common: dict[str, Any] = {
@@ -63,7 +63,7 @@ def _editable(connection: Connection, ref: str) -> api.AssetDocument:
     document.refuse_revoked(ref, "its files can't become a new version by an edit")
     newest = queries.document(connection, f"{document.organisation}/{document.name}")
     if newest.id != document.id:
-        raise Conflict(f"an edit of {ref} would undo later versions: edit {next_metadata.label(newest)}")
+        raise Conflict(f"an edit of {ref} would undo later versions: edit {reference_of(newest)}")
     return document
 
 
@@ -74,7 +74,7 @@ def _edited_fields(
     before = inheritance.stated(next_metadata.fields_of(document))
     if unknown := [name for name in unset if inheritance.without(before, [name]) == before]:
         known = ", ".join(sorted(before)) or "none"
-        raise Invalid(f"{next_metadata.label(document)} has no field {unknown[0]!r} to remove; its fields: {known}")
+        raise Invalid(f"{reference_of(document)} has no field {unknown[0]!r} to remove; its fields: {known}")
     fields = inheritance.merged(inheritance.without(before, unset), changes)
     return next_metadata.with_card(fields, next_metadata.card_of(connection, document), unset) if unset else fields
 

@@ -19,6 +19,7 @@ from polyshare.disk import folder
 from polyshare.disk.folder import Source
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
+from polyshare.domain.assets import reference_of
 from polyshare.domain.selection import Selection
 
 
@@ -75,7 +76,7 @@ def import_model(
     fetched = edited.version_of(owner, short)
     fields = _metadata(connection, fetched, origin, sources, details, progress)
     if fetched and len(fetched.lineage) > 1 and not trained_on:
-        progress.note(f"{next_metadata.label(fetched)} states its datasets, but this version has no --trained-on")
+        progress.note(f"{reference_of(fetched)} states its datasets, but this version has no --trained-on")
     fields = signed("imported_model", owner, short, fields, lambda: next_metadata.root(sources), details.sign)
     sources = folder.pack(sources)
     request = api.RegisterImportedModel(

@@ -6,6 +6,8 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from polyshare.api import AssetDocument, Registered
 from polyshare.client import queries
 from polyshare.client.connection import Connection
@@ -16,6 +18,7 @@ from polyshare.client.reading import open_file
 from polyshare.disk.folder import Source
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
+from polyshare.domain.assets import reference_of
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
 from polyshare.domain.inheritance import Fields
 from polyshare.domain.listing import Listed
@@ -61,23 +64,19 @@ def note_losses(
 
     def note(document: AssetDocument, fields: Fields) -> None:
         if lost := sorted(inheritance.without(fields, named)):
-            progress.note(f"metadata of {label(document)} that this version doesn't have: {', '.join(lost)}")
+            progress.note(f"metadata of {reference_of(document)} that this version doesn't have: {', '.join(lost)}")
             named.update(lost)
 
     with suppress(PolyshareError):  # the registration has succeeded
         if fetched is not None:
             note(fetched, inheritance.stated(fields_of(fetched)))
         if (number := (registered.version or 0) - 1) > 0:
-            previous = queries.document(connection, f"{registered.organisation}/{registered.name}@{number}")
+            previous = queries.document(connection, reference_of(replace(registered, version=number)))
             note(previous, inheritance.lasting(fields_of(previous)))
 
 
 def fields_of(document: AssetDocument) -> dict[str, Scalar]:
     return Metadata.from_json(document.metadata).values()
-
-
-def label(document: AssetDocument) -> str:
-    return f"{document.organisation}/{document.name}@{document.version}" if document.name else document.id
 
 
 def root(sources: Sequence[Source]) -> bytes:

@@ -8,8 +8,9 @@ from typing import Any
 import click
 
 from polyshare.cli.extension import Plain
-from polyshare.cli.output import Output, echo, reference, with_json
+from polyshare.cli.output import Output, echo, with_json
 from polyshare.cli.register.add import pairs
+from polyshare.domain.assets import reference_of
 
 
 @click.command()
@@ -29,6 +30,6 @@ def import_from_mlflow(
 
         for registered in import_versions(client, str(path), metadata=fields, progress=out.progress, **options):
             versions.append(registered)
-            out.note(f"registered {reference(registered)}")
+            out.note(f"registered {reference_of(registered)}")
     out.answer(versions, lambda: echo(f"{len(versions)} versions imported"))
     return None

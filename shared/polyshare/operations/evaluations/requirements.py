@@ -18,7 +18,7 @@ from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
 from polyshare.catalogue.tables import aliases, assets, requirements
 from polyshare.context import Ports
 from polyshare.domain import decoding
-from polyshare.domain.assets import Caller, Kind, Role, State
+from polyshare.domain.assets import Caller, Kind, Role, State, alias_reference
 from polyshare.domain.bounds import Bound, read_bounds
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.domain.scores import PARTNER_METRICS, check_metric, merit
@@ -86,7 +86,7 @@ def unrequire(connection: sa.Connection, ports: Ports, caller: Caller, model: As
     if body.dataset is not None:
         found = [one for one in found if body.dataset in (one.dataset_id, one.dataset, one.dataset.partition("@")[0])]
     if not found:
-        raise NotFound(f"{model.organisation}/{model.name}@{body.alias} has no such requirement: see alias list")
+        raise NotFound(f"{alias_reference(model, body.alias)} has no such requirement: see alias list")
     for one in found:
         _change(connection, ports, caller, model, body.alias, one.dataset_id, None)
 
@@ -117,7 +117,7 @@ def check_requirements(connection: sa.Connection, caller: Caller, model: Asset, 
         try:
             _check(connection, caller, requirement, model, _last_holder(connection, model, guarded), now)
         except Conflict as error:
-            name = f"{model.organisation}/{model.name}@{alias}"
+            name = alias_reference(model, alias)
             raise Conflict(f"{name} has a requirement on {requirement.dataset}: {error.message}") from error
 
 

@@ -8,7 +8,7 @@ from polyshare.api import Descendant, Governed
 from polyshare.catalogue.assets import read_asset
 from polyshare.catalogue.tables import assets, audit, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, alias_reference
 from polyshare.operations.access import current_aliases, find_to_govern
 from polyshare.operations.evaluation_rule import governs_with_evaluations, reads_evaluation
 from polyshare.operations.rule import readable, standing
@@ -51,7 +51,7 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
             for one, row in zip(seen, rows, strict=True)
         ],
         unlisted=count - len(rows),
-        aliases=sorted(f"{row.organisation}/{row.name}@{row.alias}" for row in pointing),
+        aliases=sorted(alias_reference(row, row.alias) for row in pointing),
         fetched_by=sorted({read.organisation for read in reads if read.organisation}),
         fetched_by_users=sorted({read.subject for read in reads if not read.organisation}),
     )

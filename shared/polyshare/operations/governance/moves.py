@@ -18,6 +18,7 @@ from polyshare.catalogue.moves import Move, end_of_chain
 from polyshare.catalogue.tables import MOVE_ENTRY, aliases, assets, writes
 from polyshare.context import Ports
 from polyshare.domain import decoding
+from polyshare.domain.assets import alias_reference
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.ledger.moves import KIND, move_address, move_record, statement_of
 from polyshare.ledger.record import trust_root
@@ -64,7 +65,7 @@ def seal(
     """
     last = end_of_chain(connection, asset, alias)
     move = SealedMove(
-        reference=f"{asset.organisation}/{asset.name}@{alias}",
+        reference=alias_reference(asset, alias),
         asset=None if removed else asset.on_ledger[1],
         number=last.sealed["number"] + 1 if last else 1,
         previous=last.address if last else None,

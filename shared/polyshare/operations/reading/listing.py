@@ -16,7 +16,7 @@ from polyshare.catalogue import search
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets, field_values, files, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name, reference_of
 from polyshare.domain.conditions import read_conditions
 from polyshare.domain.metadata import DATA_REPORT, EXAMPLE, PURPOSE, Metadata
 from polyshare.errors import Invalid
@@ -199,12 +199,12 @@ def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence
     if not translations:
         return {}
     found = connection.execute(
-        sa.select(parents.c.asset, assets.c.organisation, assets.c.name, assets.c.version)
+        sa.select(parents.c.asset, assets.c.id, assets.c.organisation, assets.c.name, assets.c.version)
         .join(assets, assets.c.id == parents.c.parent)
         .where(parents.c.asset.in_(translations))
         .where(parents.c.role == "model", assets.c.name.is_not(None), readable(caller, now))
     )
-    return {translation: f"{organisation}/{name}@{version}" for translation, organisation, name, version in found}
+    return {model.asset: reference_of(model) for model in found}
 
 
 def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.Found]) -> Listed:

@@ -18,7 +18,7 @@ from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.tables import aliases, assets, files, writes
 from polyshare.context import Ports
 from polyshare.disk.progress import Progress
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State, reference_of
 from polyshare.errors import Erased, Invalid
 from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
@@ -78,11 +78,6 @@ def check(
     return [*found, *_missing_records(ports)]
 
 
-def name_of(asset: Any) -> str:
-    """`org/name@version`, or the id of an asset without a name."""
-    return f"{asset.organisation}/{asset.name}@{asset.version}" if asset.name else str(asset.id)
-
-
 def _check_blobs(
     ports: Ports, checked: Checked, threads: ThreadPoolExecutor, progress: Progress, on_step: Callable[[], None]
 ) -> list[Damage]:
@@ -131,7 +126,7 @@ def _holders(ports: Ports, key: str, problem: str) -> list[Damage]:
     columns = assets.c.id, assets.c.organisation, assets.c.name, assets.c.version, files.c.path
     query = _LIVE_FILES.with_only_columns(*columns).where(files.c.key == key).order_by(assets.c.id, files.c.path)
     with ports.catalogue.reading() as connection:
-        return [Damage(name_of(row), f"{row.path} {problem}", key) for row in connection.execute(query)]
+        return [Damage(reference_of(row), f"{row.path} {problem}", key) for row in connection.execute(query)]
 
 
 def _check_assets(
@@ -162,7 +157,7 @@ def _asset_damage(ports: Ports, asset_id: str) -> list[Damage]:
     problems = [*_journal_problems(ports, asset, keys), *_ledger_problems(ports, asset, read)]
     if asset.erased is None:
         problems += _refuted_claims(ports, asset, read)
-    return [Damage(name_of(asset), problem) for problem in problems]
+    return [Damage(reference_of(asset), problem) for problem in problems]
 
 
 def _journal_problems(ports: Ports, asset: Asset, keys: set[str]) -> Iterator[str]:

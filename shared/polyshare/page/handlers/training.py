@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.json import encode
 
 from polyshare import api
-from polyshare.domain.assets import Kind
+from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
@@ -22,7 +22,6 @@ from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.models import register_model
 from polyshare.operations.registration.staging import Staging
 from polyshare.operations.uploads.blobs import part_digests
-from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, path_of
 from polyshare.page.visitors import check_publisher
 from polyshare.verify.document import training_of
@@ -45,7 +44,7 @@ def train(call: Call) -> Answer:
     like = document_of(call.ports, call.caller, call.query.like) if call.query.like else None
     if like is not None:
         earlier = training_of(like)
-        names = {one.id: formats.reference(one) for one in like.lineage if one.id}
+        names = {one.id: reference_of(one) for one in like.lineage if one.id}
         known |= {_field(channel): names.get(asset, "") for channel, asset in earlier["inputs"].items()}
         known |= {
             "name": like.name or "",
@@ -125,7 +124,7 @@ def _register(call: Call, body: api.RegisterModel, like: api.AssetDocument | Non
         found = register_model(ports, caller, body, key)
         if isinstance(found, api.Uploading) and found.missing:
             cancel(ports, caller, found.id)
-            raise Conflict(f"the code of {formats.reference(like)} is no longer in the store")
+            raise Conflict(f"the code of {reference_of(like)} is no longer in the store")
         return found.id
     note_read(ports, caller, like.id)
     with Staging(ports, caller, Kind.MODEL, organisation) as staging:

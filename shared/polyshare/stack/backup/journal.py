@@ -14,9 +14,10 @@ from typing import Any
 import msgspec
 
 from polyshare.domain import decoding
+from polyshare.domain.assets import reference_of
 from polyshare.errors import NotFound
 from polyshare.operations import journal
-from polyshare.operations.recovery.check import Damage, name_of
+from polyshare.operations.recovery.check import Damage
 from polyshare.ports import Bucket
 from polyshare.stack.backup.folder import Backup
 
@@ -35,7 +36,7 @@ class Entry:
 
     @property
     def name(self) -> str:
-        return name_of(SimpleNamespace(**self.registration))
+        return reference_of(SimpleNamespace(**self.registration))
 
     @property
     def is_erased(self) -> bool:
@@ -87,10 +88,10 @@ def gaps(database: Path, entries: dict[str, Entry]) -> Iterator[Damage]:
     for row in (SimpleNamespace(**row) for row in rows):
         entry = entries.get(row.id)
         if entry is None:
-            yield Damage(name_of(row), "the journal lacks it")
+            yield Damage(reference_of(row), "the journal lacks it")
         elif len(entry.changes) < row.journalled and not entry.is_erased:
             missing = row.journalled - len(entry.changes)
-            yield Damage(name_of(row), f"the journal lacks {missing} of its {row.journalled} changes")
+            yield Damage(reference_of(row), f"the journal lacks {missing} of its {row.journalled} changes")
 
 
 def query(database: Path, statement: str, *values: object) -> list[sqlite3.Row]:
