@@ -58,5 +58,5 @@ def test_long_transfers_have_bars_and_methods_can_be_awaited(stack: Machine, tmp
         "assert (await asyncio.gather(*(client.fetch(dataset.id, name) for name in 'ab')))[1].bytes == 40_000_000\n"
         "assert {status.state async for status in client.follow(dataset.id)} == {'registered'}",
     )
-    assert 'value="40000000" max="40000000"></progress> uploading: 40 of 40 MB' in shown[0]
-    assert shown[1].count("</progress> fetching: 40 of 40 MB") == 2
+    assert 'value="40000000" max="40000000"></progress> uploading: 38.15 MiB of 38.15 MiB' in shown[0]
+    assert shown[1].count("</progress> fetching: 38.15 MiB of 38.15 MiB") == 2

@@ -35,7 +35,7 @@ HOSTILE = {
         "import os\nwhile True:\n    try: os.fork()\n    except OSError: pass",
         "processes and threads; the limit",
     ),
-    "memory": ("b = []\nwhile True: b.append(bytearray(16 << 20))", "of memory; the limit is 1.0 GiB"),
+    "memory": ("b = []\nwhile True: b.append(bytearray(16 << 20))", "of memory; the limit is 1.00 GiB"),
     "100 GB of output": (  # not in a folder that is kept: the test's platform has its objects in memory
         "for i in range(100):\n    with open(f'/tmp/{i}', 'wb') as f:\n"
         "        for _ in range(64): f.write(bytes(1 << 24))",

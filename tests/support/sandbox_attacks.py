@@ -148,7 +148,7 @@ ATTACKS = {
         "    except RuntimeError: time.sleep(.01)",
         "processes",
     ),
-    "memory": Attack("b = []\nwhile True: b.append(bytearray(8 << 20))", "memory", "the limit is 300 MiB"),
+    "memory": Attack("b = []\nwhile True: b.append(bytearray(8 << 20))", "memory", "the limit is 300.00 MiB"),
     "memory of many": Attack(
         "import os, time\nfor i in range(20):\n    if not os.fork():\n        b = bytearray(32 << 20); time.sleep(60)\n"
         "time.sleep(60)",
@@ -163,7 +163,7 @@ ATTACKS = {
         "import time\nf = open('/opt/ml/model/x', 'wb')\ntry:\n    while True: f.write(bytes(1 << 20)); f.flush()\n"
         "except OSError: time.sleep(60)",
         "disk",
-        "64 MiB",
+        "64.00 MiB",
     ),
     "many large files": Attack(
         "for i in range(100): open(f'/tmp/{i}', 'wb').write(bytes(8 << 20))\nimport time; time.sleep(60)", "disk"

@@ -9,6 +9,7 @@ import time
 from typing import Any
 
 from polyshare.disk.progress import Progress, Silent
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import printable
 
 _MIN_BYTES = 10_000_000  # less takes too short to show
@@ -52,5 +53,5 @@ class Bars:
         print(text)
 
     def _repr_html_(self) -> str:
-        size = f"{self._done / 1e6:,.0f} of {self._total / 1e6:,.0f} MB"
+        size = f"{show_bytes(self._done)} of {show_bytes(self._total)}"
         return f'<progress value="{self._done}" max="{self._total}"></progress> {self._what}: {size}'

@@ -13,9 +13,9 @@ def read_bytes(text: str) -> int | None:
     return int(float(found[1]) * 1024 ** "bkmgt".index(found[2] or "b")) if found else None
 
 
-def show_bytes(count: int) -> str:
+def show_bytes(count: float) -> str:
     """Write a size such as 512 bytes or 1.50 GiB."""
     for power, unit in ((4, "TiB"), (3, "GiB"), (2, "MiB"), (1, "KiB")):
         if count >= 1024**power:
             return f"{count / 1024**power:.2f} {unit}"
-    return f"{count} bytes"
+    return f"{count:.0f} bytes"

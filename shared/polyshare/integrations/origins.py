@@ -20,6 +20,7 @@ from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress
 from polyshare.domain.manifest import check_path, is_own
 from polyshare.domain.selection import Selection
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Forbidden, Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.integrations.huggingface import origin as hub
 
@@ -138,7 +139,7 @@ def _copy(files: Any, root: str, folder: Path, progress: Progress, selection: Se
     if not all_formats and (copies := hub.other_formats(found)):
         size = sum(found.pop(path)["size"] or 0 for path in copies)
         names = ", ".join(path.removeprefix(f"{root}/") for path in copies[:20]) + ", …" * (len(copies) > 20)
-        progress.note(f"left out {size / 1e6:,.0f} MB of weights in other formats (--all-formats keeps them): {names}")
+        progress.note(f"left out {show_bytes(size)} of weights in other formats (--all-formats keeps them): {names}")
     progress.begin("downloading", sum(about["size"] or 0 for about in found.values()))
     for path, about in found.items():
         name = path.rpartition("/")[2] if path == root else path.removeprefix(root).lstrip("/")

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import cast
 
 from polyshare.api import JobDocument
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Status
@@ -99,16 +100,16 @@ def check_translation(document: JobDocument, capacity: Capacity | None, limits: 
     sizes = {item["path"]: item["size"] for item in document.channels.get("model", [])}
     options = document.translate or {}
     need = footprint.of(sizes, options.get("file"), options.get("dtype"))
-    start = f"the model has {need.weights / _GIB:.1f} GiB, so its translation needs at least"
+    start = f"the model has {show_bytes(need.weights)}, so its translation needs at least"
     for kind, in_all, each, there, limit in (
         ("memory", need.memory, need.memory_of_run, capacity and capacity.memory, limits.memory_bytes),
         ("disk", need.disk, need.weights, capacity and capacity.disk, limits.disk_bytes),
     ):
         if there and in_all > there:
-            raise Invalid(f"{start} {in_all / _GIB:.1f} GiB of {kind}; the runner's machine has {there / _GIB:.1f}")
+            raise Invalid(f"{start} {show_bytes(in_all)} of {kind}; the runner's machine has {show_bytes(there)}")
         if each > limit:
             more = advice(cast(Status, kind), document, limits)
-            raise Invalid(f"{start} {each / _GIB:.1f} GiB of {kind}; the limit is {limit / _GIB:.1f}. {more}")
+            raise Invalid(f"{start} {show_bytes(each)} of {kind}; the limit is {show_bytes(limit)}. {more}")
 
 
 def with_advice(finished: Finished, document: JobDocument, limits: Limits) -> Finished:

@@ -1,4 +1,4 @@
-"""Sizes, dates, numbers and names of assets, as the pages write them."""
+"""Dates, metrics and names of assets, as the pages write them."""
 
 from __future__ import annotations
 
@@ -9,15 +9,6 @@ from typing import Any
 from polyshare.domain.assets import Reference
 
 _HEADLINES = ("accuracy", "f1", "r2", "rmse", "auc", "roc_auc", "mae", "balanced_accuracy", "loss")
-
-
-def size(count: float) -> str:
-    """1,234 bytes → 1.23 kB."""
-    for unit in ("bytes", "kB", "MB", "GB"):
-        if count < 999.5:
-            return f"{count:.3g} {unit}"
-        count /= 1000
-    return f"{count:.3g} TB"
 
 
 def date(at: float | None) -> str:

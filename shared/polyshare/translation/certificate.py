@@ -9,6 +9,7 @@ import rfc8785
 
 from polyshare.domain import decoding
 from polyshare.domain.notebook_tables import table
+from polyshare.domain.sizes import show_bytes
 from polyshare.translation.agreement import Answered, Bound, Loss, Output, Tolerance, Verdict
 
 # The limits that every certificate states. docs/agreement.md explains them.
@@ -160,7 +161,7 @@ class Reduction(msgspec.Struct, frozen=True):
     outputs: list[Loss] = []
 
     def __str__(self) -> str:
-        sizes = f"{self.size / 1e6:.4g} MB instead of {self.float32_size / 1e6:.4g}"
+        sizes = f"{show_bytes(self.size)} instead of {show_bytes(self.float32_size)}"
         return f"{self.dtype}: {sizes}; {self.milliseconds:g} ms a row instead of {self.float32_milliseconds:g}"
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from polyshare.bootstrap import open_store
 from polyshare.disk.private_files import sync, write_private
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Invalid, Misconfigured, Unavailable
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import load_key
@@ -68,7 +69,7 @@ def _check(layout: Layout) -> None:
     needed = sum(path.lstat().st_size for name in _COPIED for path in (layout.data / name).rglob("*"))
     needed += 2 * layout.database.stat().st_size
     if shutil.disk_usage(layout.data).free < needed:
-        raise Unavailable(f"the upgrade copies the registry: free {needed // 2**20} MiB on the disk of {layout.data}")
+        raise Unavailable(f"the upgrade copies the registry: free {show_bytes(needed)} on the disk of {layout.data}")
 
 
 def _convert_copy(layout: Layout, draft: Layout, say: Say) -> dict[str, int]:

@@ -65,10 +65,14 @@ def check(file, memory=64, disk=500, limit=32):
 
 @pytest.mark.parametrize(
     ("machine", "message"),
-    [({"memory": 16}, "32.0 GiB of memory; .* 16.0"), ({"disk": 40}, "GiB of disk"), ({"limit": 8}, "higher --memory")],
+    [
+        ({"memory": 16}, "32.00 GiB of memory; .* 16.00"),
+        ({"disk": 40}, "GiB of disk"),
+        ({"limit": 8}, "higher --memory"),
+    ],
 )
 def test_a_model_that_is_too_large_is_refused_by_its_list_of_files(machine, message):
     check(None)
     check("small.onnx", **machine)
-    with pytest.raises(Invalid, match=f"the model has 16.0 GiB.*{message}"):
+    with pytest.raises(Invalid, match=f"the model has 16.00 GiB.*{message}"):
         check(None, **machine)

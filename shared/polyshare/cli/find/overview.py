@@ -233,7 +233,7 @@ def _print_files(document: AssetDocument, *, hashes: bool) -> None:
         sealed = Metadata.from_json((document.result or document).metadata).values()
         count, size = sealed.get("files"), sealed.get("bytes")
         if isinstance(count, int | float) and isinstance(size, int | float):
-            echo(f"{count:,.0f} files, {show_bytes(int(size))}")
+            echo(f"{count:,.0f} files, {show_bytes(size)}")
         echo(f"polyshare show {_reference(document)} --files lists all")
 
 

@@ -9,6 +9,7 @@ import click
 
 from polyshare.cli.output import Output, echo, following, style, when, with_json
 from polyshare.cli.stack_options import data_option
+from polyshare.domain.sizes import show_bytes
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
     def print_text() -> None:
         for one in done.damage:
             echo(f"{style('not backed up', fg='red')}  {one}")
-        echo(f"{folder} has {done.objects} objects; copied {done.copied_bytes / 1e6:,.1f} MB")
+        echo(f"{folder} has {done.objects} objects; copied {show_bytes(done.copied_bytes)}")
 
     out.answer(done, print_text)
 

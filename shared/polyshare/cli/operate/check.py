@@ -12,6 +12,7 @@ import click
 
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.cli.stack_options import data_option
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Invalid
 from polyshare.settings import Settings
 from polyshare.stack.formats import FORMAT, format_of
@@ -53,7 +54,7 @@ def check(
         for one in damage:
             echo(f"{style('damaged', fg='red', bold=True)}  {one}")
         verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
-        objects = f"{checked.objects:,} objects ({checked.bytes / 1e6:,.1f} MB)"
+        objects = f"{checked.objects:,} objects ({show_bytes(checked.bytes)})"
         echo(f"checked {checked.assets:,} assets and {objects}; {verdict}")
         if damage and backup:
             echo("If the registry is intact, delete the damaged files from the backup, and back up again.")

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, echo, following, style, table, with_json
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Invalid, NotFound
 from polyshare.stack.layout import Layout
 
@@ -112,7 +113,7 @@ def _choose(there: list[Environment], text: str) -> Environment:
 
 
 def _size(environment: Environment) -> str:
-    return "-" if environment.size is None else f"{environment.size / 2**20:,.0f} MiB"
+    return "-" if environment.size is None else show_bytes(environment.size)
 
 
 def _digest(reference: str) -> str:

@@ -16,10 +16,10 @@ from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
-from polyshare.page.formats import size
 from polyshare.page.views import sections, tables
 from polyshare.translation.certificate import Feature, decode
 from polyshare.verify.document import files_of
@@ -56,7 +56,7 @@ def model_of(document: AssetDocument) -> str | None:
 def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
     """Raises NotFound if the asset has no ONNX file that a browser can run."""
     if model_of(document) is None:
-        raise NotFound(f"it has no ONNX file of up to {size(LARGEST_MODEL)}: use polyshare run")
+        raise NotFound(f"it has no ONNX file of up to {show_bytes(LARGEST_MODEL)}: use polyshare run")
     rules: dict[str, Any] = {}
     encoding: Sequence[Feature] = ()
     if "certificate.json" in {file.path for file in files_of(document)}:

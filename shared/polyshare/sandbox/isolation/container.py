@@ -19,6 +19,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, TooLarge, Unavailable
 from polyshare.sandbox import gpus
 from polyshare.sandbox.isolation import host
@@ -102,7 +103,7 @@ def pull(engine: Engine, image: str, limit: int = _LARGEST_IMAGE) -> subprocess.
     storage = _call(engine, "info", "--format", form).stdout.strip()
     least, deadline = max(_LEAST_SPACE, (_free(storage) or 0) - 2 * limit), time.monotonic() + _PULL_TIMEOUT
     too_large = TooLarge(
-        f"image {image} needs more than {limit / 1024**3:g} GiB, or than the disk has free: use a smaller one,"
+        f"image {image} needs more than {show_bytes(limit)}, or than the disk has free: use a smaller one,"
         f" or ask the operator to run {engine[0]} pull"
     )
     command, quiet = [*engine, "pull", "--quiet", image], subprocess.DEVNULL

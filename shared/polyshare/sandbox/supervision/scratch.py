@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Verdict
@@ -177,4 +178,4 @@ def _opened(name: str, within: int | None = None) -> int:
 
 
 def _too_big(limits: Limits) -> str:
-    return f"it wrote more than its limit of {limits.disk_bytes / 1024**2:.0f} MiB"
+    return f"it wrote more than its limit of {show_bytes(limits.disk_bytes)}"

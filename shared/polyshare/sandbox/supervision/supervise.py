@@ -16,6 +16,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
 
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Unavailable
 from polyshare.sandbox import machine
 from polyshare.sandbox.limits import Limits
@@ -171,16 +172,13 @@ class _Processes:
             memory = shared_memory(first, seen.pids) + seen.confirm()  # in this order, for processes that are ending
         self._pace.record(time.thread_time() - begun, memory, seen.tasks)
         if memory > limits.memory_bytes:
-            return Verdict("memory", f"it used {_size(memory)} of memory; the limit is {_size(limits.memory_bytes)}")
+            reason = f"it used {show_bytes(memory)} of memory; the limit is {show_bytes(limits.memory_bytes)}"
+            return Verdict("memory", reason)
         # Jobs end before the kernel kills anything else, and the largest job first.
         if available < reserve * min(4, 1 + 6 * memory / total):
-            reason = f"the machine's memory ran out while it used {_size(memory)}; try again when less is running"
+            reason = f"the machine's memory ran out while it used {show_bytes(memory)}; try again when less is running"
             return Verdict("memory", reason, raisable=False)
         return None
-
-
-def _size(count: int) -> str:
-    return f"{count / 1024**3:.1f} GiB" if count >= 1024**3 else f"{count / 1024**2:.0f} MiB"
 
 
 def _ending(code: int) -> str:

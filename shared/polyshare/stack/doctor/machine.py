@@ -19,6 +19,7 @@ from polyshare.bootstrap import check_store
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import revision_of
 from polyshare.catalogue.tables import REVISION
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError
 from polyshare.ledger.chain.read import check_trust_root, read_registry
 from polyshare.ledger.embedded.anvil import find_anvil
@@ -106,7 +107,7 @@ def _machine(layout: Layout) -> Iterator[Finding]:
     yield Finding("machine", known, f"{platform.system()} {platform.machine()}", "use Linux on x86-64 or arm64")
     memory = psutil.virtual_memory().available
     mend = "close other programs: store, chain and functions need about 1 GiB"
-    yield Finding("memory", memory >= _ENOUGH_MEMORY, f"{memory / 2**30:.1f} GiB available", mend)
+    yield Finding("memory", memory >= _ENOUGH_MEMORY, f"{show_bytes(memory)} available", mend)
 
 
 def _gpus(layout: Layout) -> Iterator[Finding]:
@@ -143,8 +144,8 @@ def _space(layout: Layout) -> Iterator[Finding]:
     folder = next(path for path in (layout.data, *layout.data.parents) if path.exists())
     disk = shutil.disk_usage(folder)
     enough = _ENOUGH_SPACE + disk.total * _STORE_RESERVE
-    mend = f"free some space on the disk of {folder}: below {enough / 2**30:.1f} GiB, uploads and jobs can fail"
-    yield Finding("disk", disk.free >= enough, f"{disk.free / 2**30:.1f} GiB free for {layout.data}", mend)
+    mend = f"free some space on the disk of {folder}: below {show_bytes(enough)}, uploads and jobs can fail"
+    yield Finding("disk", disk.free >= enough, f"{show_bytes(disk.free)} free for {layout.data}", mend)
     inodes = os.statvfs(folder)
     few = inodes.f_files > 0 and inodes.f_favail < 100_000
     yield Finding("inodes", not few, f"{inodes.f_favail} free", f"remove files from the disk of {folder}")
@@ -166,7 +167,7 @@ def _processes(layout: Layout) -> Iterator[Finding]:
         try:
             process = psutil.Process(pid)
             alive = process.status() != psutil.STATUS_ZOMBIE  # killed, and not yet restarted
-            found = f"process {pid}, {process.memory_info().rss / 2**20:.0f} MiB"
+            found = f"process {pid}, {show_bytes(process.memory_info().rss)}"
         except psutil.NoSuchProcess:
             alive = False
         yield Finding(name, alive, found if alive else f"process {pid} is gone", mend)

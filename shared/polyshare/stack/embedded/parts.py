@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from polyshare.bootstrap import check_store, open_store
+from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.chain.read import check_trust_root
 from polyshare.ledger.embedded import node
@@ -370,8 +371,8 @@ def _check_space(layout: Layout) -> None:
     free = shutil.disk_usage(layout.data).free
     if free < _LEAST_SPACE:
         raise Unavailable(
-            f"the disk of {layout.data} has only {free // 2**20} MiB free: free some space (at least"
-            f" {_LEAST_SPACE // 2**20} MiB), or set another --data folder"
+            f"the disk of {layout.data} has only {show_bytes(free)} free: free some space (at least"
+            f" {show_bytes(_LEAST_SPACE)}), or set another --data folder"
         )
 
 
