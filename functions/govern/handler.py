@@ -1,6 +1,5 @@
 """govern: cancelling, sharing, visibility, aliases, revocation, erasure, pruning, attestations, and the audit log."""
 
-import time
 from typing import Annotated
 
 from polyshare import api
@@ -9,6 +8,7 @@ from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import impact as impact_of
 from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
+from polyshare.waiting import wait_until
 from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
@@ -71,9 +71,11 @@ def unrequire(call: Call) -> Answer:
 def cancel(call: Call) -> Answer:
     """Cancel the asset's upload or job. The answer waits up to 25 seconds for a training to save its work."""
     asset = cancelling.cancel(call.ports, call.caller, call.path["ref"])
-    until = time.monotonic() + _STOP_SECONDS
-    while cancelling.is_stopping(call.ports, asset) and time.monotonic() < until and not call.ports.ending():
-        time.sleep(_POLL_SECONDS)
+
+    def is_over() -> bool:
+        return call.ports.ending() or not cancelling.is_stopping(call.ports, asset)
+
+    wait_until(is_over, _STOP_SECONDS, _POLL_SECONDS)
     return Answer(200, api.Governed(asset))
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 
 import sqlalchemy as sa
@@ -11,6 +10,7 @@ from sqlalchemy.exc import DatabaseError
 from polyshare.catalogue.engine import make_engine, purpose
 from polyshare.catalogue.tables import REVISION
 from polyshare.errors import Conflict, Unavailable
+from polyshare.waiting import wait_until
 
 _SCRIPTS = Path(__file__).with_name("migrations")
 _LOCK = 0x706F6C7973686172  # number of PostgreSQL's advisory lock: "polyshar"
@@ -97,8 +97,6 @@ def _lock(guard: sa.Connection) -> None:
     if guard.dialect.name != "postgresql":
         return
     guard.execution_options(isolation_level="AUTOCOMMIT")
-    end = time.monotonic() + _LOCK_SECONDS
-    while not guard.scalar(sa.select(sa.func.pg_try_advisory_lock(_LOCK))):
-        if time.monotonic() > end:
-            raise Unavailable(f"another process has been migrating this database for {_LOCK_SECONDS:.0f} seconds")
-        time.sleep(0.2)
+    try_lock = sa.select(sa.func.pg_try_advisory_lock(_LOCK))
+    if not wait_until(lambda: guard.scalar(try_lock), _LOCK_SECONDS, pause=0.2):
+        raise Unavailable(f"another process has been migrating this database for {_LOCK_SECONDS:.0f} seconds")

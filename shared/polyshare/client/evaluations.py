@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import tempfile
-import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING
 from polyshare import api
 from polyshare.domain.assets import Kind, Reference, State
 from polyshare.errors import Conflict, Invalid
+from polyshare.waiting import FOREVER, polls
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -51,11 +51,11 @@ def wait_for_translation(client: Client, model: str) -> None:
 
 def wait_for_scores(client: Client, evaluation: api.Evaluation) -> api.Evaluation:
     """A partner can't read an evaluation's status, so this repeats the request instead of following the status."""
-    pause = _FIRST_PAUSE
-    while not evaluation.finished:
-        time.sleep(pause)
-        pause = min(pause * 1.5, _LONGEST_PAUSE)
-        evaluation = client.evaluation(evaluation.id)
+    for _ in polls(FOREVER, _FIRST_PAUSE, longest=_LONGEST_PAUSE):
+        if not evaluation.finished:
+            evaluation = client.evaluation(evaluation.id)
+        if evaluation.finished:
+            break
     return evaluation
 
 

@@ -17,6 +17,7 @@ from polyshare.domain.job import Job
 from polyshare.errors import Conflict, Invalid, Mismatch, Unavailable
 from polyshare.sandbox.run import never
 from polyshare.transport.retry import Backoff, Outage, Temporary, retry
+from polyshare.waiting import wait_until
 
 MOST_URLS = 500  # in one request
 _TIMEOUT = httpx.Timeout(30, read=120, write=120)
@@ -162,11 +163,8 @@ class Remote:
         return retry(attempt, _BACKOFF, continues=continues, sleep=self._sleep)
 
     def _sleep(self, seconds: float) -> None:
-        until = time.monotonic() + seconds
-        while (left := until - time.monotonic()) > 0:
-            if self._cancelled():
-                raise Fenced(f"job {self._job.id} was cancelled")
-            time.sleep(min(left, 0.2))
+        if wait_until(self._cancelled, seconds, pause=0.2):
+            raise Fenced(f"job {self._job.id} was cancelled")
 
 
 def read_document(value: object) -> JobDocument:

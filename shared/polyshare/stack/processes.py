@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from polyshare.errors import PolyshareError, Unavailable
+from polyshare.waiting import polls
 
 _PR_SET_PDEATHSIG = 1  # linux/prctl.h
 _LARGEST_LOG = 8 * 1024 * 1024  # bytes; one older log is kept
@@ -72,13 +73,7 @@ class Supervisor:
             self._children[service.name] = _Child(service, self._spawn(service), time.monotonic())
         for service in services:
             child = self._children[service.name]
-            deadline = time.monotonic() + service.patience
-            while not _is_ready(child):
-                if child.process.poll() is not None or time.monotonic() > deadline:
-                    ended = child.process.poll()
-                    what = "did not become ready" if ended is None else f"ended with status {ended}"
-                    raise Unavailable(f"{service.name} {what}; the end of its log:\n{self.log_tail(service.name)}")
-                time.sleep(0.03)
+            self._wait_until_ready(child)
             child.ready, child.checked = True, time.monotonic()
         self.on_change()
 
@@ -131,6 +126,16 @@ class Supervisor:
                 return file.read().decode(errors="replace").strip()
         except OSError:
             return "(no log)"
+
+    def _wait_until_ready(self, child: _Child) -> None:
+        for _ in polls(child.service.patience, pause=0.03):
+            if _is_ready(child):
+                return
+            if child.process.poll() is not None:
+                break
+        name, ended = child.service.name, child.process.poll()
+        what = "did not become ready" if ended is None else f"ended with status {ended}"
+        raise Unavailable(f"{name} {what}; the end of its log:\n{self.log_tail(name)}")
 
     def _spawn(self, service: Service) -> subprocess.Popen[bytes]:
         def spawn(command: Sequence[str], environ: Mapping[str, str]) -> subprocess.Popen[bytes]:

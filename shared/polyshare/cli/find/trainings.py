@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -12,6 +11,7 @@ import click
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
 from polyshare.domain.log_tail import Follower
 from polyshare.verify.document import facts, side_by_side
+from polyshare.waiting import FOREVER, polls
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -73,10 +73,9 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
 def _news(client: Client, ref: str) -> Iterator[str]:
     """The lines of a job's log, until the job is finished."""
     follower = Follower()
-    while True:
+    for _ in polls(FOREVER, pause=1):
         status = client.status(ref, patience=60)
         text = client.log(status.id) if status.finished else status.log_tail
         yield from follower.news(text, is_final=status.finished)
         if status.finished:
             return
-        time.sleep(1)

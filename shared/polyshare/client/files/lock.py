@@ -6,15 +6,14 @@ import os
 import shutil
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from itertools import count
 from pathlib import Path
 
 from polyshare.disk.progress import Progress
 from polyshare.errors import Conflict
 from polyshare.verify.document import LOCK, PARTIAL
+from polyshare.waiting import FOREVER, polls
 
 _POLL = 0.05  # seconds
 
@@ -28,7 +27,7 @@ def locked(folder: Path, progress: Progress) -> Iterator[Path]:
     partial = folder / PARTIAL
     if partial.is_symlink():
         raise Conflict(f"{partial} is a symbolic link: remove it")
-    for tries in count():
+    for tries, _ in enumerate(polls(FOREVER, _POLL)):
         partial.mkdir(parents=True, exist_ok=True)
         with suppress(FileNotFoundError, BlockingIOError):
             lock = _acquire(partial / LOCK)
@@ -36,7 +35,6 @@ def locked(folder: Path, progress: Progress) -> Iterator[Path]:
             break
         if tries == 20:
             progress.note(f"waiting for another download into {folder}")
-        time.sleep(_POLL)
     try:
         yield own
         for left in own.iterdir():

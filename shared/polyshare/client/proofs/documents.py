@@ -17,6 +17,7 @@ from polyshare.verify import Check, LocalFiles, Outcome, Report, verify_document
 from polyshare.verify.document import content_of
 from polyshare.verify.freshness import with_freshness
 from polyshare.verify.report import ALIAS, ALIAS_SIGNED, FRESH
+from polyshare.waiting import polls
 
 _ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof
 _NEW_SECONDS = 3600.0  # later, an asset that isn't on the ledger has a problem that does not pass soon
@@ -79,10 +80,10 @@ def _check_alias(connection: Connection, ref: str, max_age: float | None) -> tup
 
 def _resolve(connection: Connection, ref: str, end: float) -> AssetDocument:
     """The document for an alias. Waits until `end`, a monotonic time, for its newest move to be on the ledger."""
-    document = queries.document(connection, ref)
-    while _is_on_its_way(document) and time.monotonic() < end:
-        time.sleep(_POLL_SECONDS)
+    for _ in polls(end - time.monotonic(), _POLL_SECONDS):
         document = queries.document(connection, ref)
+        if not _is_on_its_way(document):
+            break
     return document
 
 
@@ -126,10 +127,12 @@ def _verify(connection: Connection, document: AssetDocument, max_age: float | No
 
 def _wait_for_anchor(connection: Connection, document: AssetDocument) -> AssetDocument:
     """Read the document of a new asset again until the asset is on the ledger, for a limited time."""
-    end = time.monotonic() + _ANCHOR_SECONDS
-    while _is_asset_on_its_way(document) and time.monotonic() < end:
-        time.sleep(_POLL_SECONDS)
+    if not _is_asset_on_its_way(document):
+        return document
+    for _ in polls(_ANCHOR_SECONDS, _POLL_SECONDS):
         document = queries.document(connection, document.id)
+        if not _is_asset_on_its_way(document):
+            break
     return document
 
 

@@ -19,6 +19,7 @@ from polyshare.jobs.argo.pod import OFFLINE, RUN
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log, never
 from polyshare.sandbox.supervision.log import Log
+from polyshare.waiting import polls
 
 _POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's duration
 _CREATION = 180.0  # seconds within which the Job must exist
@@ -178,12 +179,10 @@ class _Watch:
 def end_lost_run(api: KubernetesApi, name: str, seconds: float) -> None:
     """Delete the Job of a disrupted run, and wait up to `seconds` until its program has stopped writing."""
     api.delete(JOBS, name)
-    until = time.monotonic() + seconds
-    while time.monotonic() < until:
+    for _ in polls(seconds, _POLL):
         pod = pod_of(api, name)
         if pod is None or not _state(pod, RUN).get("running"):
             return
-        time.sleep(_POLL)
 
 
 def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> str:

@@ -10,9 +10,9 @@ import json
 import os
 import socket
 import sys
-import time
 
 from polyshare.sandbox.environment import machine_class
+from polyshare.waiting import polls
 
 PATIENCE = 60.0  # seconds
 _CONNECT = 1.0  # seconds
@@ -30,14 +30,12 @@ def can_connect(address: tuple[str, int]) -> bool:
 
 def wait_until_closed(address: tuple[str, int], patience: float = PATIENCE) -> bool:
     """Wait until several connections in a row have failed. False if that took too long."""
-    until = time.monotonic() + patience
     failed = 0
-    while failed < _FAILURES:
+    for _ in polls(patience, pause=0.05):
         failed = 0 if can_connect(address) else failed + 1
-        if time.monotonic() > until:
-            return False
-        time.sleep(0.05)
-    return True
+        if failed == _FAILURES:
+            return True
+    return False
 
 
 def main() -> None:

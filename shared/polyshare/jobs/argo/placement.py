@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 
@@ -15,6 +14,7 @@ from polyshare.jobs.reporter import Reporter
 from polyshare.jobs.steps import Stopped
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared, Run
+from polyshare.waiting import polls
 
 _UNSIZED = "polyshare-unsized"  # the storage class of the claim in the workflow templates; no cluster has it
 _GIB = 1024**3
@@ -31,15 +31,15 @@ def size_claim(api: KubernetesApi, volume: Volume, requires: Mapping[str, str]) 
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": f"{size}Gi"}}}
     named = {"storageClassName": requires["volume_class"]} if requires.get("volume_class") else {}
     metadata = {"name": volume.claim, "labels": dict(volume.labels), "ownerReferences": [dict(volume.owner)]}
-    until = time.monotonic() + _DELETION
-    while found := api.get(CLAIMS, volume.claim):
+    for _ in polls(_DELETION, pause=0.1):
+        found = api.get(CLAIMS, volume.claim)
+        if not found:
+            api.create(CLAIMS, {"metadata": metadata, "spec": spec | named})
+            return
         if found["spec"].get("storageClassName") != _UNSIZED:
             return
-        if time.monotonic() > until:
-            raise Unavailable(f"the claim {volume.claim} can't be deleted: look at its finalizers")
         api.delete(CLAIMS, volume.claim)
-        time.sleep(0.1)
-    api.create(CLAIMS, {"metadata": metadata, "spec": spec | named})
+    raise Unavailable(f"the claim {volume.claim} can't be deleted: look at its finalizers")
 
 
 def find_node(

@@ -6,7 +6,6 @@ web3 takes a second to import, so readers and verifiers don't import this module
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
@@ -23,6 +22,8 @@ _limit = sys.getrecursionlimit()
 import py_ecc  # noqa: F401
 
 sys.setrecursionlimit(_limit)
+from contextlib import suppress
+
 from eth_utils.abi import function_abi_to_4byte_selector, get_abi_input_types
 from web3 import Web3
 from web3.contract import Contract
@@ -31,6 +32,8 @@ from web3.exceptions import BadFunctionCallOutput, TransactionNotFound
 from web3.providers import BaseProvider
 from web3.types import BlockIdentifier, EventData, Nonce, RPCEndpoint, RPCResponse, TxReceipt
 from web3.utils import get_create_address
+
+from polyshare.waiting import polls
 
 # Errors of geth, GoQuorum, Besu and anvil for a known transaction, or another one with the same nonce.
 _KNOWN = ("already known", "known transaction", "already imported", "nonce too low", "underpriced")
@@ -122,16 +125,10 @@ def send_raw(rpc: Rpc, raw: bytes) -> None:
 
 def wait_for_receipt(rpc: Rpc, transaction: bytes, seconds: float) -> TxReceipt | None:
     """The receipt of a transaction, or None if it is not mined within `seconds`."""
-    deadline, pause = time.monotonic() + seconds, _FIRST_POLL
-    while True:
-        try:
+    for _ in polls(seconds, _FIRST_POLL, longest=_LONGEST_POLL):
+        with suppress(TransactionNotFound):
             return _connect(rpc).eth.get_transaction_receipt(Web3.to_hex(transaction))
-        except TransactionNotFound:
-            left = deadline - time.monotonic()
-        if left <= 0:
-            return None
-        time.sleep(min(pause, left))
-        pause = min(pause * 1.5, _LONGEST_POLL)
+    return None
 
 
 def _all_logs(event: ContractEvent, height: int) -> Iterator[EventData]:

@@ -14,8 +14,8 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
@@ -26,6 +26,7 @@ from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
+from polyshare.waiting import polls
 
 CHAIN_ID = 1337
 GAS_LIMIT = 60_000_000  # of a block
@@ -209,13 +210,12 @@ def _spawn(command: Sequence[str], environment: Mapping[str, str], folder: Path)
 
 def _answers(rpc: Rpc, process: subprocess.Popen[bytes], chain_id: int, patience: float) -> bool:
     """Whether the node responds in time; if not, kill it."""
-    deadline = time.monotonic() + patience
-    while time.monotonic() < deadline and process.poll() is None:
-        try:
+    for _ in polls(patience, pause=0.02):
+        if process.poll() is not None:
+            break
+        with suppress(PolyshareError):
             if int(rpc.call("eth_chainId"), 16) == chain_id and process.poll() is None:
                 return True
-        except PolyshareError:
-            time.sleep(0.02)
     process.kill()
     process.wait(timeout=10)
     return False
@@ -226,9 +226,7 @@ def _nonce(rpc: Rpc, address: bytes) -> int:
 
 
 def _wait_for_nonce(rpc: Rpc, address: bytes, wanted: int) -> int:
-    deadline = time.monotonic() + 30
-    while (nonce := _nonce(rpc, address)) < wanted:
-        if time.monotonic() > deadline:
-            raise Unavailable("the embedded chain doesn't mine the transactions of its journal: see anvil's log")
-        time.sleep(0.002)
-    return nonce
+    for _ in polls(30, pause=0.002):
+        if (nonce := _nonce(rpc, address)) >= wanted:
+            return nonce
+    raise Unavailable("the embedded chain doesn't mine the transactions of its journal: see anvil's log")

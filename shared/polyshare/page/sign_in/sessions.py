@@ -6,7 +6,6 @@ As in `sign_in`, the key encrypts the tokens, and the database has only its hash
 from __future__ import annotations
 
 import base64
-import time
 from collections.abc import Mapping
 from hashlib import sha256
 from typing import Any
@@ -20,6 +19,7 @@ from polyshare.context import Ports
 from polyshare.domain.decoding import decode
 from polyshare.errors import Unauthenticated, Unavailable
 from polyshare.transport import oidc
+from polyshare.waiting import polls
 
 PREFIX = "session_"  # part of the hash, so that a link's code is no session's key
 _SECONDS = 30 * 86_400.0
@@ -49,7 +49,7 @@ def token_of(ports: Ports, key: str) -> str:
 
     A refresh token may work only once, so one request claims the renewal, and the others wait for its result.
     """
-    for _ in range(int(_RENEWAL_SECONDS * 10)):
+    for _ in polls(_RENEWAL_SECONDS, pause=0.1):
         stored, tokens = _read(ports, key)
         now = ports.clock.now()
         if not tokens.refresh or now < tokens.expires - _EARLY:
@@ -61,7 +61,6 @@ def token_of(ports: Ports, key: str) -> str:
             finally:
                 _swap(ports, key, mine, replace(tokens, claimed=0.0))
             return tokens.access
-        time.sleep(0.1)
     raise Unavailable("the issuer has not renewed your session yet: try again")
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import secrets
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -17,6 +16,7 @@ from pathlib import Path
 
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Overloaded
+from polyshare.waiting import polls
 
 _NEEDED = ("memory", "pids")
 
@@ -119,12 +119,8 @@ def _enable(parent: Path) -> None:
 
 
 def _remove(folder: Path) -> None:
-    for _ in range(50):  # a killed process leaves its group with a short delay
-        try:
+    for _ in polls(1, pause=0.02):  # a killed process leaves its group with a short delay
+        with suppress(OSError):
             folder.rmdir()
-        except FileNotFoundError:
-            return
-        except OSError:
-            time.sleep(0.02)
-        else:
+        if not folder.exists():
             return

@@ -8,7 +8,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -35,6 +34,7 @@ from polyshare.stack.migration import migrate
 from polyshare.stack.processes import Service, Spawn, Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.timer import Timer, post_sweep
+from polyshare.waiting import wait_until
 
 _OWN = ("database", "s3_endpoint")  # instead of the embedded ones
 _CHOICES = (  # settings of the environment
@@ -353,12 +353,7 @@ def holder(layout: Layout) -> int | None:
 
 
 def wait_until_free(layout: Layout, seconds: float) -> bool:
-    deadline = time.monotonic() + seconds
-    while holder(layout) is not None:
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.1)
-    return True
+    return wait_until(lambda: holder(layout) is None, seconds, pause=0.1)
 
 
 def check_embedded(layout: Layout) -> None:

@@ -16,6 +16,7 @@ from polyshare.stack.embedded.carry_over import carry_over
 from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
+from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from polyshare.operations.recovery.rebuild import Rebuilt
@@ -61,15 +62,12 @@ def _rebuilt(settings: Settings, draft: Path) -> Rebuilt:
 
 
 def _patiently(act: Callable[[], Rebuilt], say: Callable[[str], None]) -> Rebuilt:
-    until = time.monotonic() + _PATIENCE
-    while True:
+    for _ in polls(_PATIENCE, pause=1):
         try:
             return act()
         except Unavailable as error:
-            if time.monotonic() > until:
-                raise
             say(f"retrying: {error.message}")
-            time.sleep(1)
+    return act()
 
 
 def _files(database: Path) -> list[Path]:

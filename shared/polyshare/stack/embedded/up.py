@@ -24,6 +24,7 @@ from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.embedded.purge import Purge
 from polyshare.stack.formats import FORMAT, check_format, format_of
 from polyshare.stack.layout import Layout, read_json
+from polyshare.waiting import polls
 
 _TICK = 0.1  # seconds
 _START_SECONDS = 180.0
@@ -89,9 +90,8 @@ def up_detached(layout: Layout, port: int | None, address: Address | None = None
             pass_fds=[error_writer],
         )
     os.close(error_writer)
-    deadline = time.monotonic() + _START_SECONDS
     with os.fdopen(error_reader) as errors:
-        while time.monotonic() < deadline:
+        for _ in polls(_START_SECONDS, pause=0.05):
             state = read_json(layout.stack) or {}
             if state.get("pid") == process.pid and state.get("running"):
                 return Running(
@@ -99,7 +99,6 @@ def up_detached(layout: Layout, port: int | None, address: Address | None = None
                 )
             if process.poll() is not None:
                 raise Unavailable(errors.read() or f"the stack ended during its start: see {log}")
-            time.sleep(0.05)
     process.terminate()
     raise Unavailable(f"the stack was not ready after {_START_SECONDS:.0f} s: see {layout.log}")
 

@@ -11,7 +11,6 @@ import os
 import re
 import struct
 import tempfile
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -23,6 +22,7 @@ from polyshare.stack.layout import Layout
 from polyshare.stack.processes import Supervisor, start_child
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.program import find_weed
+from polyshare.waiting import polls
 
 _SECONDS = 1800.0  # for one command
 _LOADING_SECONDS = 60.0  # until a new master knows all volumes
@@ -91,35 +91,38 @@ class Compaction:
         return dirty
 
     def _shell(self, command: str) -> None:
-        deadline = time.monotonic() + _LOADING_SECONDS
         shell = "shell", self._address("master"), self._address("filer")
-        while failed := _FAILED.search(self._weed(*shell, typed=f"lock\n{command}\nunlock\n")):
-            if "not found on master" not in failed[0] or time.monotonic() > deadline:
-                raise Unavailable(f"the store's {command.split()[0]} failed: {failed[0]}")
-            time.sleep(0.5)
+        for _ in polls(_LOADING_SECONDS, pause=0.5):
+            failed = _FAILED.search(self._weed(*shell, typed=f"lock\n{command}\nunlock\n"))
+            if not failed:
+                return
+            problem = failed[0]
+            if "not found on master" not in problem:
+                break
+        raise Unavailable(f"the store's {command.split()[0]} failed: {problem}")
 
     def _address(self, part: str) -> str:
         return f"-{part}={listening.HOST}:{self.ports[f'weed_{part}']}.{self.ports[f'weed_{part}_grpc']}"
 
     def _weed(self, *arguments: str, typed: str = "", until: Callable[[str], object] | None = None) -> str:
         """The output of a tool, when it has ended or `until` accepts it. Other services stay supervised."""
-        command, deadline = [find_weed(self.layout), "-logtostderr=true", *arguments], time.monotonic() + _SECONDS
+        command = [find_weed(self.layout), "-logtostderr=true", *arguments]
         conf, environ = self.layout.store / "conf", weed.environ(self.layout)
         with tempfile.TemporaryFile("a+b", 0) as output, tempfile.TemporaryFile("w+b", 0) as script:
             script.write(typed.encode())
             script.seek(0)
             process = start_child(command, environ, folder=conf, output=output.fileno(), stdin=script.fileno())
             try:
-                while True:
+                for _ in polls(_SECONDS, pause=0.05):
                     code = process.poll()
                     start = max(0, os.fstat(output.fileno()).st_size - _TAIL)
                     text = os.pread(output.fileno(), _TAIL, start).decode(errors="replace")
                     if until(text) if until else code == 0 or (code and _FAILED.search(text)):
                         return text
-                    if code is not None or time.monotonic() > deadline:
-                        raise Unavailable(f"weed {arguments[0]} did not finish: {text[-300:].strip()}")
+                    if code is not None:
+                        break
                     self.supervisor.tick()
-                    time.sleep(0.05)
+                raise Unavailable(f"weed {arguments[0]} did not finish: {text[-300:].strip()}")
             finally:
                 process.kill()
                 process.wait()

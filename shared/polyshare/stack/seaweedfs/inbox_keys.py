@@ -6,9 +6,8 @@ import fcntl
 import hashlib
 import hmac
 import os
-import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,6 +21,7 @@ from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.weed import identities_path, identity
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.sign import Signer
+from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from polyshare.settings import Settings
@@ -85,15 +85,10 @@ def _derive(seed: str, what: str) -> str:
 def _wait_until_known(settings: Settings, organisation: str, access_key: str, secret_key: str) -> None:
     """Send signed HEAD requests for a missing object until the store returns 404; it returns 403 for an unknown key."""
     signer = Signer(settings.s3_endpoint, settings.s3_region, StaticCredentials(access_key, secret_key))
-    deadline = time.monotonic() + _PATIENCE
     with httpx.Client(timeout=5, trust_env=False) as client:
-        while True:
+        for _ in polls(_PATIENCE, pause=0.1):
             url = signer.url("HEAD", settings.bucket_inbox, f"{organisation}/.known", seconds=60)
-            try:
+            with suppress(httpx.TransportError):  # the store is restarting
                 if client.head(url).status_code in (200, 404):
                     return
-            except httpx.TransportError:
-                pass  # the store is restarting
-            if time.monotonic() > deadline:
-                raise Unavailable("the object store has not loaded the new inbox key yet: try again in a moment")
-            time.sleep(0.1)
+    raise Unavailable("the object store has not loaded the new inbox key yet: try again in a moment")

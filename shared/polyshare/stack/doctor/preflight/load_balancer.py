@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 
 from polyshare.jobs.argo.kubernetes import KubernetesApi, Object
@@ -11,6 +10,7 @@ from polyshare.stack.doctor.cluster_gpus import NODES
 from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.preflight.probes import Probes
 from polyshare.stack.doctor.preflight.variables import Variables, assign
+from polyshare.waiting import polls
 
 _WHAT = "load balancer"
 _NO_CLOUDS = {"", "k3s", "rke2", "kind"}  # schemes of a node's providerID
@@ -57,11 +57,9 @@ def _probe(probes: Probes) -> str | None:
     """The address of a new Service. It selects no pod, so it exposes nothing."""
     spec = {"type": "LoadBalancer", "selector": {"probe": "none"}, "ports": [{"port": 18443}]}
     probes.create(SERVICES, "Service", "balancer", spec)
-    deadline = time.monotonic() + _SECONDS
-    while time.monotonic() < deadline:
+    for _ in polls(_SECONDS, pause=1):
         if addresses := _addresses(probes.api.get(SERVICES, "balancer") or {}):
             return addresses[0]
-        time.sleep(1)
     return None
 
 

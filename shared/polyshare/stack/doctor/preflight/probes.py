@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
@@ -11,6 +10,7 @@ from polyshare.errors import PolyshareError
 from polyshare.jobs.argo.kubernetes import EVENTS, PODS, KubernetesApi, Object, kind
 from polyshare.stack.doctor.attempt import ProbeFailed
 from polyshare.stack.doctor.machine import Finding
+from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from kubernetes.dynamic import Resource
@@ -117,13 +117,11 @@ class Probes:
         self.api.create(_ACCOUNTS, {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "probe"}})
 
     def _wait(self, name: str, is_done: Callable[[Object], bool]) -> Object:
-        deadline = time.monotonic() + _POD_SECONDS
-        while time.monotonic() < deadline:
+        for _ in polls(_POD_SECONDS, _POLL_SECONDS):
             status: Object = (self.api.get(PODS, name) or {}).get("status", {})
             if is_done(status):
                 return status
             self._raise_if_failed(name, status)
-            time.sleep(_POLL_SECONDS)
         message = f"the pod {name} is not done after {_POD_SECONDS} s: {self.last_event(name)}"
         raise ProbeFailed(message, "check that a node is ready and has room")
 
