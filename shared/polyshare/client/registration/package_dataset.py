@@ -16,6 +16,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.packages import wheels
 from polyshare.client.packages.resolve import Resolver, Unresolvable
 from polyshare.client.registration.folders import add_dataset
+from polyshare.client.registration.origin import Origin
 from polyshare.client.registration.request import Details
 from polyshare.disk.folder import hash_sources, manifest_of
 from polyshare.disk.progress import Progress, Silent
@@ -66,7 +67,7 @@ def register_packages(
         details = Details(
             organisation=organisation, metadata={"description": description[:1000]}, visibility=visibility
         )
-        added = add_dataset(connection, folder, details, Selection(), progress)
+        added = add_dataset(connection, Origin(folder), details, Selection(), progress)
         if not is_equal(added.id):
             raise Mismatch(f"the registry has other packages under {added.id} than it received")
         return added.id
