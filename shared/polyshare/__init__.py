@@ -48,8 +48,8 @@ __all__ = [
 _MODULES = {
     "Client": "client",
     "AsyncClient": "client.asynchronous",
-    "Model": "client.serving.model",
-    "load": "client.serving.model",
+    "Model": "serving.model",
+    "load": "serving.model",
 }
 
 

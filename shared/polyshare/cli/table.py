@@ -53,7 +53,7 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "verify": ("cli.use.verify:verify", "check files against the ledger, without trusting whoever sent them"),
         "prove": ("cli.use.verify:prove", "write a proof of an asset, to send along with its files"),
         "export": (
-            "cli.use.export:export",
+            "integrations.exports.commands:export",
             "describe an asset for other tools: signatures, provenance, SBOM, Croissant",
         ),
         "reproduce": (
@@ -68,7 +68,7 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         ),
         "trust": ("cli.use.trust:trust", "choose the ledger and the keys that verify trusts"),
         "run": ("cli.use.hardware:run", "predict with a model on this machine"),
-        "serve": ("cli.use.serve:serve", "serve a model's predictions over HTTP"),
+        "serve": ("serving.commands.serve:serve", "serve a model's predictions over HTTP"),
         "conform": (
             "cli.use.hardware:conform",
             "check that an ONNX translation gives the same outputs on this hardware",
@@ -94,7 +94,7 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "restore": ("cli.operate.backup:restore", "restore a registry from a backup"),
         "check": ("cli.operate.check:check", "find damaged files and records in a registry or a backup"),
         "rebuild": ("cli.operate.rebuild:rebuild", "rebuild the database from the object store and the ledger"),
-        "upgrade": ("upgrade.command:upgrade", "convert a registry of release 0.1.0"),
+        "upgrade": ("cli.operate.upgrade:upgrade", "convert a registry of release 0.1.0"),
         "witness": ("cli.operate.witness:witness", "let independent witnesses sign the ledger's history, or be one"),
         "ledger": ("cli.operate.ledger:ledger", "deploy the contracts; manage their writers and owner"),
     },
