@@ -11,7 +11,7 @@ from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
-from polyshare.operations.inbox.sources import sources, status_key
+from polyshare.operations.inbox.sources import MarkerVersion, sources, status_key
 from polyshare.ports import Listed
 
 
@@ -42,7 +42,7 @@ def copy_of(ports: Ports, asset: str) -> list[str]:
 
 def _last_upload(ports: Ports, source: str, drops: Sequence[sa.Row[Any]], erased: float) -> tuple[float, bool]:
     """The time at which an erased asset's files were last uploaded, and whether the source has a later marker."""
-    until = max(float(drop.etag.rpartition("@")[2]) for drop in drops)
+    until = max(MarkerVersion.parse(drop.etag).uploaded for drop in drops)
     listings = {drop.listing for drop in drops}
     has_later_upload = False
     for marker, objects in sources(ports.inbox(), source):

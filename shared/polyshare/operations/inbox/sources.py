@@ -7,6 +7,7 @@ import unicodedata
 from collections.abc import Iterable, Iterator
 from hashlib import sha256
 from tempfile import SpooledTemporaryFile
+from typing import NamedTuple
 
 import msgspec
 
@@ -26,6 +27,21 @@ _BOOKKEEPING = re.compile(  # of Spark, Hadoop, EMR and Databricks
 )
 _TEMPORARY = re.compile(r"^[._~]|(\.(_copying_|partial|part|filepart|crdownload|tmp|temp|swp)|_\.gstmp|~)$", re.I)
 _EXTENSION = re.compile(r"(\.(snappy|zstd|gzip))?(\.[a-z][a-z0-9]{0,9}|\.7z)?(\.(gz|bz2|xz|zst|lz4|zip))?$")
+
+
+class MarkerVersion(NamedTuple):
+    """One upload of a marker, as the column `etag` of `inbox_drops` stores it."""
+
+    etag: str
+    uploaded: float
+
+    def __str__(self) -> str:
+        return f"{self.etag}@{self.uploaded}"
+
+    @classmethod
+    def parse(cls, stored: str) -> MarkerVersion:
+        etag, _, uploaded = stored.rpartition("@")
+        return cls(etag, float(uploaded))
 
 
 class Objects:
@@ -67,12 +83,13 @@ class Objects:
     def identity(self, marker: Listed) -> dict[str, str]:
         """The columns that identify a drop: its source, this version of its marker, and a digest of its listing."""
         listing = self._digest(marker.key, marker.etag)
-        return {"prefix": self.source, "etag": f"{marker.etag}@{marker.modified}", "listing": listing}
+        version = MarkerVersion(marker.etag, marker.modified)
+        return {"prefix": self.source, "etag": str(version), "listing": listing}
 
     def are_files_of(self, etag: str, listing: str) -> bool:
         """Whether the drop with these columns of `identity` had the same files, whatever its marker was."""
         markers = [self.source] if self.is_single else [self.folder + MARKER, self.folder + SUCCESS]
-        return any(self._digest(key, etag.rpartition("@")[0]) == listing for key in markers)
+        return any(self._digest(key, MarkerVersion.parse(etag).etag) == listing for key in markers)
 
     def _digest(self, marker_key: str, marker_etag: str) -> str:
         return sha256(f"{marker_key} {marker_etag} {self._listing.hexdigest()}".encode()).hexdigest()

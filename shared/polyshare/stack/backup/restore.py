@@ -4,34 +4,28 @@ from __future__ import annotations
 
 import os
 import shutil
-import sqlite3
-from collections.abc import Callable, Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
-from hashlib import sha256
 from pathlib import Path
 from time import sleep
 
 from polyshare.bootstrap import build
 from polyshare.disk.progress import Silent
-from polyshare.domain.hashing import part_count, part_range
 from polyshare.errors import Conflict, Mismatch
 from polyshare.ledger.embedded.log import Standing
 from polyshare.ledger.embedded.node import NodeFolder
-from polyshare.operations.inbox.sources import MARKER, SINCE, SUCCESS, sources
 from polyshare.operations.recovery.check import Checked, Damage
 from polyshare.operations.uploads.damage import mark
-from polyshare.ports import Bucket, Store
+from polyshare.ports import Bucket
 from polyshare.settings import Settings
-from polyshare.stack.backup.folder import Backup, locked
+from polyshare.stack.backup.folder import locked
 from polyshare.stack.backup.inspect import LEDGER, inspect, listed, open_backup
+from polyshare.stack.backup.restore_inbox import mark_as_ingested, restore_inbox
+from polyshare.stack.backup.restore_objects import put_all
 from polyshare.stack.embedded.opened import opened
 from polyshare.stack.embedded.rebuild import rebuild_database
 from polyshare.stack.layout import Layout
-from polyshare.store.inbox import StoreInbox
-
-_THREADS = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,12 +52,12 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
         _refuse_damage(damage, allow_damaged)
         shutil.rmtree(draft.data, ignore_errors=True)
         shutil.copytree(backup.state.data, draft.data)
-        if any(one.subject.endswith(draft.database.name) for one in damage):
+        if any(damaged.subject.endswith(draft.database.name) for damaged in damage):
             draft.database.write_bytes(b"")  # only the audit log, tokens and webhooks can't be rebuilt
         with opened(draft, say) as ports:
             for bucket in (Bucket.BLOBS, Bucket.JOURNAL):
                 say(f"restoring the objects of {bucket}")
-                _put_all(ports.store(), backup, bucket, backup.index.objects[bucket])
+                put_all(ports.store(), backup, bucket, backup.index.objects[bucket])
             say(f"restoring the objects of {Bucket.INBOX}")
             drops = restore_inbox(ports.store(), backup, sleep)
             for bucket in Bucket:
@@ -72,7 +66,7 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
     counts = rebuild_database(draft, say=lambda text: None)  # its messages are about a database that it replaces
     for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
         path.unlink()
-    recognise(draft.database, drops, backup)
+    mark_as_ingested(draft.database, drops)
     _mark_missing(draft, damage)
     for path in sorted(draft.data.iterdir(), key=lambda path: path == draft.trust_root):  # that one marks a registry
         path.rename(layout.data / path.name)
@@ -83,7 +77,7 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
 
 def _refuse_damage(damage: Sequence[Damage], allow_damaged: bool) -> None:
     refusal = f"nothing was restored, as the backup is damaged:\n{listed(damage)}\nUse another backup"
-    if any(one.subject == LEDGER for one in damage):
+    if any(damaged.subject == LEDGER for damaged in damage):
         raise Mismatch(refusal)
     if damage and not allow_damaged:
         raise Mismatch(f"{refusal}, or restore the rest with --allow-damaged")
@@ -92,59 +86,4 @@ def _refuse_damage(damage: Sequence[Damage], allow_damaged: bool) -> None:
 def _mark_missing(draft: Layout, damage: Sequence[Damage]) -> None:
     """So that the status of these assets shows it."""
     with closing(build(Settings.read({"POLYSHARE_SETTINGS": str(draft.settings)}))) as ports:
-        mark(ports, {one.key for one in damage if one.key})
-
-
-def restore_inbox(store: Store, backup: Backup, pause: Callable[[float], None]) -> list[dict[str, str]]:
-    """Put the objects back in the order of their times, which decides if a folder is complete. Returns the drops.
-
-    SINCE is left out: all restored objects are then older, so none starts a dataset that it did not start before.
-    """
-    times = {key: copy.modified for key, copy in backup.index.objects[Bucket.INBOX].items() if key != SINCE}
-    oldest_first = sorted(times, key=times.__getitem__)
-    markers = {_folder_of(key): key for key in oldest_first if key.removeprefix(_folder_of(key)) in (MARKER, SUCCESS)}
-    waiting = {key for key in times if times[key] > times[markers.get(_folder_of(key), key)]}
-    _put_all(store, backup, Bucket.INBOX, times.keys() - waiting - set(markers.values()))
-    pause(1 if markers else 0)  # the store counts whole seconds
-    _put_all(store, backup, Bucket.INBOX, markers.values())
-    found = [{**files.identity(last), "marker": last.key} for last, files in sources(StoreInbox(store)) if last]
-    pause(1 if waiting else 0)
-    _put_all(store, backup, Bucket.INBOX, waiting)
-    return found
-
-
-def recognise(database: Path, drops: Sequence[dict[str, str]], backup: Backup) -> None:
-    """Note which drops in the inbox were ingested before: their objects have other times now, and other ETags."""
-    with closing(sqlite3.connect(database)) as connection, connection:
-        for drop in drops:
-            time = backup.index.objects[Bucket.INBOX][drop["marker"]].modified
-            for etag, asset in connection.execute(
-                "SELECT etag, asset FROM inbox_drops WHERE prefix = ?", (drop["prefix"],)
-            ).fetchall():
-                if abs(float(etag.rpartition("@")[2]) - time) < 0.01:
-                    values = drop["prefix"], drop["etag"], drop["listing"], asset
-                    connection.execute("INSERT OR IGNORE INTO inbox_drops VALUES (?, ?, ?, ?, '')", values)
-
-
-def _folder_of(key: str) -> str:
-    """`organisation/name/`, for an object of the inbox in such a folder."""
-    return "/".join(key.split("/")[:2]) + "/"
-
-
-def _put_all(store: Store, backup: Backup, bucket: Bucket, keys: Iterable[str]) -> None:
-    def put(key: str) -> None:
-        head = backup.head(bucket, key)
-        if head is None:  # the list of parts of a damaged blob
-            return
-        if part_count(head.size) == 1:
-            store.put(bucket, key, backup.get(bucket, key))
-            return
-        upload, digests = store.start_multipart(bucket, key), []
-        for part in range(1, part_count(head.size) + 1):
-            data = backup.get_range(bucket, key, *part_range(head.size, part))
-            store.put_part(bucket, key, upload, part, data)
-            digests.append(sha256(data).digest())
-        store.complete_multipart(bucket, key, upload, digests)
-
-    with ThreadPoolExecutor(_THREADS) as threads:
-        list(threads.map(put, keys))
+        mark(ports, {damaged.key for damaged in damage if damaged.key})

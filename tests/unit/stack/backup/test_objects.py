@@ -17,7 +17,7 @@ from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import Bucket
 from polyshare.stack.backup.folder import Backup, Index
 from polyshare.stack.backup.objects import Copier
-from polyshare.stack.backup.restore import recognise, restore_inbox
+from polyshare.stack.backup.restore_inbox import mark_as_ingested, restore_inbox
 from tests.fakes.store import MemoryStore
 from tests.support.world import ADMIN, World, rebuilt_on
 
@@ -104,7 +104,7 @@ def test_datasets_of_the_inbox_are_not_ingested_again_after_a_restore(tmp_path: 
     world.catalogue = Catalogue(f"sqlite:///{database}")
     world.ports = rebuilt_on(world.ports, world.catalogue)
     rebuild(world.ports)
-    recognise(database, found, backup)
+    mark_as_ingested(database, found)
     world.settle(sweeps=3)
     assert len(world.rows(sa.select(assets))) == 1
     assert erased or b'"registered"' in world.store.get(Bucket.INBOX, status_key(source))

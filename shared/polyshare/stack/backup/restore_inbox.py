@@ -1,0 +1,97 @@
+"""Restores the inbox, so that no dataset is ingested a second time, and none that was incomplete.
+
+A store gives restored objects new times and ETags, and the inbox depends on both.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+
+import sqlalchemy as sa
+from sqlalchemy.dialects.sqlite import insert
+
+from polyshare.catalogue import Catalogue
+from polyshare.catalogue.tables import inbox_drops
+from polyshare.operations.inbox.sources import MARKER, SINCE, SUCCESS, MarkerVersion, sources
+from polyshare.ports import Bucket, Store
+from polyshare.stack.backup.folder import Backup
+from polyshare.stack.backup.restore_objects import put_all
+from polyshare.store.inbox import StoreInbox
+
+_STORE_TICK = 1.0  # a store counts whole seconds
+_SAME_TIME = 0.01  # seconds within which two times count as the same
+_REPORTED = ""  # the `problem` of a drop whose outcome needs no further report
+
+
+@dataclass(frozen=True, slots=True)
+class RestoredDrop:
+    """A complete dataset in the restored inbox."""
+
+    identity: Mapping[str, str]  # its columns of `inbox_drops`, with the new ETags
+    uploaded: float  # the time of its marker before the backup
+
+
+def restore_inbox(store: Store, backup: Backup, pause: Callable[[float], None]) -> list[RestoredDrop]:
+    """Put the objects back in the order of their times, which decides if a folder is complete.
+
+    SINCE is left out: all restored objects are then older, so none starts a dataset that it did not start before.
+    """
+    times = {key: copy.modified for key, copy in backup.index.objects[Bucket.INBOX].items() if key != SINCE}
+    markers = _newest_markers(times)
+    after_markers = _newer_than_their_marker(times, markers)
+    before_markers = times.keys() - markers - after_markers
+
+    put_all(store, backup, Bucket.INBOX, before_markers)
+    if markers:
+        pause(_STORE_TICK)
+        put_all(store, backup, Bucket.INBOX, markers)
+    complete = ((marker, objects) for marker, objects in sources(StoreInbox(store)) if marker)
+    drops = [RestoredDrop(objects.identity(marker), times[marker.key]) for marker, objects in complete]
+    if after_markers:
+        pause(_STORE_TICK)
+        put_all(store, backup, Bucket.INBOX, after_markers)
+    return drops
+
+
+def mark_as_ingested(database: Path, drops: Sequence[RestoredDrop]) -> None:
+    """Give the restored drops the assets that they were ingested as before the backup."""
+    with closing(Catalogue(f"sqlite:///{database}")) as catalogue, catalogue.transaction() as connection:
+        for drop in drops:
+            for asset in _assets_of(connection, drop):
+                row = {**drop.identity, "asset": asset, "problem": _REPORTED}
+                connection.execute(insert(inbox_drops).values(row).on_conflict_do_nothing())
+
+
+def _assets_of(connection: sa.Connection, drop: RestoredDrop) -> list[str]:
+    """The ETags have changed, so the source and the time of the marker identify the drop."""
+    of_source = sa.select(inbox_drops).where(inbox_drops.c.prefix == drop.identity["prefix"])
+    found = []
+    for earlier in connection.execute(of_source):
+        uploaded = MarkerVersion.parse(earlier.etag).uploaded
+        if abs(uploaded - drop.uploaded) < _SAME_TIME:
+            found.append(earlier.asset)
+    return found
+
+
+def _newest_markers(times: Mapping[str, float]) -> set[str]:
+    """The key of the newest marker in each folder that has one."""
+    newest = {}
+    for key in sorted(times, key=times.__getitem__):
+        folder = _folder_of(key)
+        if key in (folder + MARKER, folder + SUCCESS):
+            newest[folder] = key
+    return set(newest.values())
+
+
+def _newer_than_their_marker(times: Mapping[str, float], markers: set[str]) -> set[str]:
+    """The objects that wait for the next marker of their folder."""
+    completed = {_folder_of(marker): times[marker] for marker in markers}
+    return {key for key, time in times.items() if time > completed.get(_folder_of(key), time)}
+
+
+def _folder_of(key: str) -> str:
+    """`organisation/name/`, for an object of the inbox in such a folder."""
+    return "/".join(key.split("/")[:2]) + "/"
