@@ -126,7 +126,7 @@ class Follower(Generic[_T]):
             self._failures[step] = error
         else:
             if self._failures.pop(step, None) is not None:
-                _log.info("can %s again", step)
+                _log.info("recovered: the attempt to %s succeeded", step)
 
     def _check_recall(self) -> None:
         if self._active is None:

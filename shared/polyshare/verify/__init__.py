@@ -23,7 +23,7 @@ the document. A registry or a node can supply a newer one, which shows whether t
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -124,7 +124,7 @@ def verify(
         allow_revoked: Accept revoked sources, but no revoked asset.
         max_age: The verdict is undecided if the proof is older than this many seconds.
     """
-    if client is not None and client.profile in (trust_root, profile):
+    if client is not None and client.profile in (trust_root, profile):  # it follows upgraded contracts
         trust_root = client.trusted()
 
     def check(files: LocalFiles) -> Report:
@@ -136,15 +136,7 @@ def verify(
         return with_freshness(report, max_age)
 
     found = identify(path, client, progress, proof, partial=partial)
-    reports = map(check, (found, *found.others))
-    worst, *others = sorted(
-        reports, key=lambda one: (_WORST_FIRST.index(one.verdict), one.revoked is None, not one.revoked_sources)
-    )
-    if not others:
-        return worst
-    outcome = Outcome.OPEN if any(one.exit_code for one in others) else Outcome.PROVEN
-    detail = ", ".join(f"{one.subject or 'another asset'} ({one.verdict})" for one in others)
-    return replace(worst, checks=(*worst.checks, Check("same content", outcome, detail, needed=False)))
+    return _worst([check(files) for files in (found, *found.others)])
 
 
 def verify_document(
@@ -165,9 +157,7 @@ def verify_document(
         trust_root, source, profile, rpc, allow_revoked: As for `verify`.
     """
     assert found.document is not None
-    trust_root = trust_root or profile
-    if trust_root is not None and not isinstance(trust_root, TrustRoot):
-        rpc, trust_root = rpc or trust_root.rpc, trust_root.trust_root()
+    trust_root, rpc = _root_and_node(trust_root or profile, rpc)
     if source is None and rpc and trust_root is not None:
         source = node_source(rpc, trust_root)
     steps = Steps(found.document, list(found.checks), trust_root, allow_revoked)
@@ -195,6 +185,29 @@ def verify_document(
         found.partial,
         _pickles(found, found.document),
     )
+
+
+def _root_and_node(trusted: TrustRoot | Profile | None, rpc: str | None) -> tuple[TrustRoot | None, str | None]:
+    """Programs for release 0.1.0 pass a profile in the place of the trust root. A profile also has a default node."""
+    if trusted is None or isinstance(trusted, TrustRoot):
+        return trusted, rpc
+    return trusted.trust_root(), rpc or trusted.rpc
+
+
+def _worst(reports: Sequence[Report]) -> Report:
+    """The worst report of several assets with the same content, with a check that names the others."""
+    worst, *others = sorted(reports, key=_worst_first)
+    if not others:
+        return worst
+    are_verified = not any(report.exit_code for report in others)
+    outcome = Outcome.PROVEN if are_verified else Outcome.OPEN
+    detail = ", ".join(f"{report.subject or 'another asset'} ({report.verdict})" for report in others)
+    return replace(worst, checks=(*worst.checks, Check("same content", outcome, detail, needed=False)))
+
+
+def _worst_first(report: Report) -> tuple[int, bool, bool]:
+    """Among equal verdicts, a revoked asset is worse, and then one with revoked sources."""
+    return _WORST_FIRST.index(report.verdict), report.revoked is None, not report.revoked_sources
 
 
 def _pickles(found: LocalFiles, document: AssetDocument) -> tuple[str, ...]:
