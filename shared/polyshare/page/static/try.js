@@ -134,11 +134,12 @@ const fromRow = () => {
     fill();
     element.append(make("button", { type: "button", textContent: "Another row", onclick: () => { fill(); run(); } }));
   }
-  return [element, () => {
+  const values = () => {
     const row = [];
     for (const one of fields) one.values().forEach((value, index) => { row[one.features[index].at] = value; });
     return row;
-  }];
+  };
+  return { element, values };
 };
 
 const fromDrawing = (height, width, highest) => {
@@ -167,74 +168,152 @@ const fromDrawing = (height, width, highest) => {
     run();
   };
   if (rows.length) buttons.push(" ", make("button", { type: "button", textContent: "An example of the data", onclick: example }));
-  return [make("div", {}, canvas, make("br"), ...buttons), () => {
+  const values = () => {
     const pixels = context.getImageData(0, 0, canvas.width, canvas.height).data, sums = new Float64Array(height * width);
     for (let y = 0; y < canvas.height; y++) for (let x = 0; x < canvas.width; x++) {
       sums[Math.floor(y / scale) * width + Math.floor(x / scale)] += pixels[(y * canvas.width + x) * 4];
     }
     return [...sums].map((sum) => sum / scale ** 2 / 255 * highest);
-  }];
+  };
+  return { element: make("div", {}, canvas, make("br"), ...buttons), values };
 };
 
-const fromImage = (height, width, channels, first) => {
+// The RGBA bytes of an image file, scaled to this size, on a white background.
+const pixelsOf = async (file, height, width) => {
+  const context = new OffscreenCanvas(width, height).getContext("2d");
+  context.fillStyle = "#fff";
+  context.fillRect(0, 0, width, height);
+  context.imageSmoothingQuality = "high";
+  context.drawImage(await createImageBitmap(file), 0, 0, width, height);
+  return context.getImageData(0, 0, width, height).data;
+};
+
+const fromImage = ({ height, width, channels, hasChannelsFirst }) => {
   const file = make("input", { type: "file", accept: "image/*", ariaLabel: "Image", onchange: () => run() });
-  const range = make("select", { ariaLabel: "Values" }, make("option", { value: 1, textContent: "values from 0 to 1" }), make("option", { value: 255, textContent: "values from 0 to 255" }));
-  return [make("div", {}, file, " ", range), async () => {
+  const ranges = [1, 255].map((highest) => new Option(`values from 0 to ${highest}`, highest));
+  const range = make("select", { ariaLabel: "Values" }, ...ranges);
+  const values = async () => {
     if (!file.files.length) throw new Error("Choose an image.");
-    const canvas = new OffscreenCanvas(width, height), context = canvas.getContext("2d");
-    Object.assign(context, { fillStyle: "#fff", imageSmoothingQuality: "high" }).fillRect(0, 0, width, height);
-    context.drawImage(await createImageBitmap(file.files[0]), 0, 0, width, height);
-    const pixels = context.getImageData(0, 0, width, height).data, values = [];
-    const value = (place, channel) => (channels === 1 ? (pixels[place * 4] + pixels[place * 4 + 1] + pixels[place * 4 + 2]) / 3 : pixels[place * 4 + channel]) / 255 * range.value;
+    const pixels = await pixelsOf(file.files[0], height, width);
     const places = height * width;
-    if (first) for (let c = 0; c < channels; c++) for (let place = 0; place < places; place++) values.push(value(place, c));
-    else for (let place = 0; place < places; place++) for (let c = 0; c < channels; c++) values.push(value(place, c));
-    return values;
-  }];
+    const found = new Array(places * channels);
+    for (let place = 0; place < places; place++) {
+      const [red, green, blue] = pixels.subarray(place * 4, place * 4 + 3);
+      const lights = channels === 1 ? [(red + green + blue) / 3] : [red, green, blue];
+      for (const [channel, light] of lights.entries()) {
+        const position = hasChannelsFirst ? channel * places + place : place * channels + channel;
+        found[position] = light / 255 * range.value;
+      }
+    }
+    return found;
+  };
+  return { element: make("div", {}, file, " ", range), values };
 };
 
-const fromText = (type, count) => {
-  const area = make("textarea", { rows: 3, cols: 60, value: type === "string" ? "" : Array(count).fill(0).join(", "), ariaLabel: "Values" });
-  return [area, () => {
-    if (type === "string") return count === 1 ? [area.value] : area.value.split(",").map((value) => value.trim());
-    const text = area.value.trim(), cells = count === 1 ? [text] : text.split(/;|\t|,\s/.test(text) ? /;\s*|\t|,\s+|\n/ : /[,\n]/);
+// A comma without a space after it can be a decimal mark, if the text has other separators.
+const cellsOf = (text) => {
+  const hasOtherSeparators = /;|\t|,\s/.test(text);
+  return text.split(hasOtherSeparators ? /;\s*|\t|,\s+|\n/ : /[,\n]/);
+};
+
+const fromText = (name, type, count) => {
+  const area = make("textarea", { rows: 3, cols: 60, ariaLabel: "Values" });
+  if (type !== "string") area.value = Array(count).fill(0).join(", ");
+  const texts = () => (count === 1 ? [area.value] : area.value.split(",").map((value) => value.trim()));
+  const typedNumbers = () => {
+    const text = area.value.trim();
+    const cells = count === 1 ? [text] : cellsOf(text);
     return cells.map((cell, at) => number(`Value ${at + 1}`, cell));
-  }];
+  };
+  return { element: make("label", {}, `${name} `, area), values: type === "string" ? texts : typedNumbers };
+};
+
+const USUAL_IMAGE_SIDE = 224, SMALLEST_DRAWING = 8, LARGEST_DRAWING = 64;  // in pixels
+const countOf = (shape) => shape.reduce((product, size) => product * size, 1);
+const isFree = (size) => typeof size !== "number" || size < 1 || size === 2 ** 32 - 1;
+
+// A shape without free axes: the batch has one row, and an image has the usual size.
+const fixed = (shape) => shape.map((size, axis) => {
+  if (!isFree(size)) return size;
+  const isSideOfImage = shape.length === 4 && axis > 0;
+  return isSideOfImage ? USUAL_IMAGE_SIDE : 1;
+});
+
+// The axes of a batch of images, or null if the shape is not that of images.
+const imageOf = (shape) => {
+  if (shape.length !== 4) return null;
+  const [, first, second, third] = shape;
+  if ([1, 3].includes(first)) return { channels: first, height: second, width: third, hasChannelsFirst: true };
+  if ([1, 3].includes(third)) return { channels: third, height: first, width: second, hasChannelsFirst: false };
+  return null;
+};
+
+const roundedFor = (type, entry) => {
+  if (type.startsWith("float")) return entry;
+  return { ...entry, values: async () => (await entry.values()).map(Math.round) };
+};
+
+// A table with only numbers, as many as a square has pixels, is taken for small images.
+const entryForTable = (type) => {
+  const side = Math.sqrt(encoding.length);
+  const highest = rows.flat().reduce((most, value) => Math.max(most, value), 0);
+  const isSquare = Number.isInteger(side) && side >= SMALLEST_DRAWING;
+  const hasOnlyNumbers = encoding.every((feature) => fieldFor(feature) === numberField);
+  if (isSquare && hasOnlyNumbers && highest > 0) return roundedFor(type, fromDrawing(side, side, highest));
+  return fromRow();
+};
+
+const entryForImage = (type, image) => {
+  const isDrawing = image.channels === 1 && Math.max(image.height, image.width) <= LARGEST_DRAWING;
+  return roundedFor(type, isDrawing ? fromDrawing(image.height, image.width, 1) : fromImage(image));
 };
 
 // The way to enter an input, and its shape with a batch of one.
-const choose = ({ name, type, shape = [] }, alone) => {
-  const free = (size) => typeof size !== "number" || size < 1 || size === 2 ** 32 - 1;
-  const pixels = ([element, values]) => [element, async () => (await values()).map(type.startsWith("float") ? Number : Math.round)];
-  const known = shape.map((size, index) => (free(size) ? (index && shape.length === 4 ? 224 : 1) : size));
-  const features = encoding.length, side = Math.sqrt(features);
-  if (alone && features && shape.length === 2 && (free(shape[1]) || shape[1] === features)) {
-    const highest = rows.flat().reduce((one, other) => Math.max(one, other), 0);
-    const isDrawing = encoding.every((one) => fieldFor(one) === numberField) && side >= 8 && Number.isInteger(side) && highest > 0;
-    return [...(isDrawing ? pixels(fromDrawing(side, side, highest)) : fromRow()), [1, features]];
-  }
-  if (known.length === 4 && [1, 3].some((channels) => [known[1], known[3]].includes(channels))) {
-    const first = [1, 3].includes(known[1]), [channels, height, width] = first ? known.slice(1) : [known[3], known[1], known[2]];
-    const isDrawing = channels === 1 && height <= 64 && width <= 64;
-    const [element, values] = pixels(isDrawing ? fromDrawing(height, width, 1) : fromImage(height, width, channels, first));
-    return [element, values, first ? [1, channels, height, width] : [1, height, width, channels]];
-  }
-  const [element, values] = fromText(type, known.reduce((product, size) => product * size, 1));
-  return [make("label", {}, `${name} `, element), values, known];
+const choose = ({ name, type, shape = [] }, isOnlyInput) => {
+  const features = encoding.length;
+  const fitsFeatures = shape.length === 2 && (isFree(shape[1]) || shape[1] === features);
+  if (isOnlyInput && features && fitsFeatures) return { ...entryForTable(type), shape: [1, features] };
+  const known = fixed(shape);
+  const image = imageOf(known);
+  if (image) return { ...entryForImage(type, image), shape: [1, ...known.slice(1)] };
+  return { ...fromText(name, type, countOf(known)), shape: known };
 };
 
-const show = (name, { type, data, dims }) => {
-  const values = [...data].slice(0, 1000).map((value) => (typeof value === "number" ? value : String(value)));
-  const isNamed = classes.length > 1 && classes.length === data.length, isShare = values.every((value) => value >= 0 && value <= 1.0001);
-  if (!type.startsWith("float") || values.length < 2 || !(isShare || isNamed)) {
-    const isIndex = type.includes("int") && classes.every((one) => Number.isNaN(Number(one)));
-    const text = (value) => (type === "bool" && String(Boolean(value))) || (isIndex && classes[value]) || (typeof value === "number" ? Number(value.toPrecision(6)) : value);
-    return make("p", {}, make("b", { textContent: `${name}: ` }), values.slice(0, 20).map(text).join(", ") + (data.length > 20 ? ` … (${dims.join(" × ")})` : ""));
-  }
-  const best = [...data].map((value, index) => ({ value, index: isNamed ? classes[index] : index })).sort((one, other) => other.value - one.value).slice(0, 10);
-  const bar = (value, index) => (isShare ? [make("td", {}, make("meter", { value, max: 1, ariaLabel: `${index}` }))] : []);
-  const line = ({ value, index }) => make("tr", {}, make("th", { scope: "row", textContent: index }), ...bar(value, index), make("td", { textContent: value.toFixed(3) }));
+const SHOWN_VALUES = 20, SHOWN_SCORES = 10, EXAMINED_VALUES = 1000;
+
+const textOf = (type, value) => {
+  if (type === "bool") return String(Boolean(value));
+  const isPositionOfClass = type.includes("int") && classes.every((label) => Number.isNaN(Number(label)));
+  if (isPositionOfClass && classes[value]) return classes[value];
+  return typeof value === "number" ? Number(value.toPrecision(6)) : String(value);
+};
+
+const showValues = (name, { type, data, dims }) => {
+  const shown = Array.from(data.slice(0, SHOWN_VALUES), (value) => textOf(type, value)).join(", ");
+  const more = data.length > SHOWN_VALUES ? ` … (${dims.join(" × ")})` : "";
+  return make("p", {}, make("b", { textContent: `${name}: ` }), shown + more);
+};
+
+const showScores = (name, scores, hasBars) => {
+  const line = ({ label, value }) => {
+    const cells = [make("th", { scope: "row", textContent: label })];
+    if (hasBars) cells.push(make("td", {}, make("meter", { value, max: 1, ariaLabel: `${label}` })));
+    cells.push(make("td", { textContent: value.toFixed(3) }));
+    return make("tr", {}, ...cells);
+  };
+  const best = scores.toSorted((first, second) => second.value - first.value).slice(0, SHOWN_SCORES);
   return make("table", { className: "scores" }, make("caption", { textContent: name }), make("tbody", {}, ...best.map(line)));
+};
+
+// Probabilities, and a score for each class, become a ranking. Other outputs are listed.
+const show = (name, output) => {
+  const { type, data } = output;
+  if (!type.startsWith("float") || data.length < 2) return showValues(name, output);
+  const isByClass = classes.length === data.length;
+  const areShares = data.slice(0, EXAMINED_VALUES).every((value) => value >= 0 && value <= 1.0001);
+  if (!isByClass && !areShares) return showValues(name, output);
+  const scores = Array.from(data, (value, position) => ({ value, label: isByClass ? classes[position] : position }));
+  return showScores(name, scores, areShares);
 };
 
 let session, entries;
@@ -242,9 +321,9 @@ const run = async () => {
   try {
     const feeds = {};
     notices.clear();
-    for (const [{ name, type }, values, shape] of entries) {
+    for (const { name, type, values, shape } of entries) {
       const found = await values();
-      const wanted = shape.reduce((product, size) => product * size, 1);
+      const wanted = countOf(shape);
       if (found.length !== wanted) throw new Error(`${name} takes ${wanted} values, not ${found.length}.`);
       feeds[name] = tensor(type, found, shape);
     }
@@ -266,7 +345,8 @@ try {
   ort.env.wasm.wasmBinary = runtime.buffer;
   session = await ort.InferenceSession.create(model);
   const inputs = session.inputMetadata;
-  entries = inputs.map((input) => { const [element, ...rest] = choose(input, inputs.length === 1); root.append(element); return [input, ...rest]; });
+  entries = inputs.map((input) => ({ ...input, ...choose(input, inputs.length === 1) }));
+  root.append(...entries.map((entry) => entry.element));
   root.append(make("p", {}, make("button", { type: "button", className: "primary", textContent: "Run", onclick: run })), status, make("div", { id: "answers", ariaLive: "polite" }));
   say("Ready");
 } catch (error) { say(`This model can't run here: ${error.message}`, "bad"); }
