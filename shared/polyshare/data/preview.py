@@ -1,6 +1,6 @@
 """`python -m polyshare.data.preview`: the first rows of tables for the page, within limits on time and memory.
 
-Each line of standard input has the arguments of `excerpt` as JSON, and is answered with a web.pages.tables.Excerpt.
+Each line of standard input has the arguments of `excerpt` as JSON, and is answered with a page.views.tables.Excerpt.
 """
 
 from __future__ import annotations

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -61,7 +62,7 @@ def test_environment_of_earlier_release_is_listed_and_removable(
     subprocess.run(command, check=True, cwd=tmp_path / "environments")
     assert main(["env", "list"]) == 0
     (line,) = [line for line in capsys.readouterr().out.splitlines() if digest[:12] in line]
-    assert "MiB" in line
+    assert re.search(r" \d+\.\d\d [KM]iB ", line)
     assert "earlier" in line
     assert main(["env", "remove", "gate@sha256:000000000000"]) == 1
     assert f"uv:gate@sha256:{digest[:12]}" in capsys.readouterr().err

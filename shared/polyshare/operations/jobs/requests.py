@@ -199,7 +199,7 @@ def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: floa
 
 
 def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, list[dict[str, Any]]]:
-    """Channel → files, see `jobs.channels`. An input with packs is listed by its role: the job sorts its files.
+    """Channel → files, see `domain.channels`. An input with packs is listed by its role: the job sorts its files.
 
     Raises as `readable_inputs`.
     """
