@@ -30,4 +30,4 @@ def test_without_a_login_no_job_runs(stack: Machine) -> None:
     with Client(url=stack.state["url"], token="wrong") as client:
         (finding,) = run_jobs(client, print, gpu=False)
     assert not finding.well
-    assert "polyshare login" in finding.mend
+    assert "polyshare login" in finding.advice

@@ -43,7 +43,7 @@ def findings_of(connect: Callable[[], KubernetesApi]) -> list[Finding]:
 
 
 def wrong(found: dict[str, Finding]) -> dict[str, Finding]:
-    assert all(finding.mend for finding in found.values() if not finding.well), found
+    assert all(finding.advice for finding in found.values() if not finding.well), found
     return {what: finding for what, finding in found.items() if not finding.well}
 
 
@@ -126,7 +126,7 @@ def test_a_missing_product_is_named(examine: Examine, group: str, part: str) -> 
 
     missing = wrong(examine(change))[f"{part} ({group})"]
     assert "is missing" in missing.found
-    assert f"install {part}" in missing.mend
+    assert f"install {part}" in missing.advice
 
 
 def test_an_old_product_is_named_with_the_version_to_install(examine: Examine) -> None:
@@ -138,8 +138,8 @@ def test_an_old_product_is_named_with_the_version_to_install(examine: Examine) -
 
     found = wrong(examine(change))
     assert found["Knative Serving: controller"].found.startswith("Knative Serving 1.10")
-    assert found["Knative Serving: controller"].mend == "upgrade Knative Serving to 1.16 or newer"
-    assert found["Argo Workflows: workflow-controller"].mend == "upgrade Argo Workflows to 3.6 or newer"
+    assert found["Knative Serving: controller"].advice == "upgrade Knative Serving to 1.16 or newer"
+    assert found["Argo Workflows: workflow-controller"].advice == "upgrade Argo Workflows to 3.6 or newer"
 
 
 def test_a_controller_without_replicas_is_named(examine: Examine) -> None:
@@ -149,7 +149,7 @@ def test_a_controller_without_replicas_is_named(examine: Examine) -> None:
 
     found = wrong(examine(change))["Argo Workflows: workflow-controller"]
     assert "0 of 1 replicas available" in found.found
-    assert "kubectl -n argo" in found.mend
+    assert "kubectl -n argo" in found.advice
 
 
 def test_a_missing_function_is_named(examine: Examine) -> None:
@@ -216,13 +216,13 @@ def test_each_cause_of_an_unready_function_is_named_with_what_to_do(examine: Exa
     assert problems["fetch_asset"].found.endswith("waits for trust_root; fetch-asset-00001 still serves")
     assert f"it mounts Secret {NAMESPACE}/nosuch, which does not exist" in problems["translate"].found
     assert 'Unable to fetch image "registry.example.org/fn-functions:nosuch"' in problems["govern"].found
-    assert "push the image" in problems["govern"].mend
+    assert "push the image" in problems["govern"].advice
     assert "ExitCode128" in problems["prove"].found
     assert 'exec: "/usr/bin/nosuch"' in problems["prove"].found
     assert "is in ImagePullBackOff" in problems["run_job"].found
-    assert "push the image" in problems["run_job"].mend
+    assert "push the image" in problems["run_job"].advice
     assert "no node has room: 0/1 nodes are available: 1 Insufficient memory" in problems["mlaas"].found
-    assert all("kubectl" in problems[name].mend for name in ("fetch_asset", "prove", "run_job", "mlaas"))
+    assert all("kubectl" in problems[name].advice for name in ("fetch_asset", "prove", "run_job", "mlaas"))
 
 
 def test_a_container_that_keeps_failing_is_named_with_its_exit_code(examine: Examine) -> None:
@@ -248,7 +248,7 @@ def test_a_new_endpoint_of_the_api_server_needs_another_apply(examine: Examine) 
 
     found = wrong(examine(change))["NetworkPolicy steps"]
     assert found.found.startswith("blocks the API server at 192.0.2.7:6443,")
-    assert "apply again" in found.mend
+    assert "apply again" in found.advice
     assert wrong(examine(with_cilium)) == {}
 
 
@@ -263,4 +263,4 @@ def test_a_revision_that_missed_its_deadline_needs_another_apply(examine: Examin
 
     found = wrong(examine(change))["function govern"]
     assert "ProgressDeadlineExceeded" in found.found
-    assert "apply again" in found.mend
+    assert "apply again" in found.advice

@@ -82,7 +82,7 @@ def test_database_states_are_reported(see: See) -> None:
         bare = only(database(see(DATABASE=url + "?password_file=/secrets/database/password")))
         assert not bare.well
         assert "revision None" in bare.found
-        assert "polyshare.catalogue upgrade" in bare.mend
+        assert "polyshare.catalogue upgrade" in bare.advice
         migrate.upgrade(url)
         assert only(database(see(DATABASE=url))).well
         lost = only(database(see(DATABASE=f"postgresql://polyshare@127.0.0.1:{port}/nothing")))

@@ -22,7 +22,7 @@ ALL = {*MEMBERS, "carol", "dave", "anybody"}
 
 def advice(world):
     with world.catalogue.reading() as connection:
-        return {one.found[:36]: one.mend.partition("polyshare ")[2] for one in older_translations(connection)}
+        return {one.found[:36]: one.advice.partition("polyshare ")[2] for one in older_translations(connection)}
 
 
 @pytest.mark.slow

@@ -209,9 +209,9 @@ def days_of(table: Table, name: str, trained: str | None, options: Options, repo
         place = table.where(int(np.argmax(differs[found.codes])), name)
         if order is None:
             raise Unreadable(f"{place}: the order of day and month is ambiguous. Choose with {_dates_advice(fitting)}")
-        if table.habits:
-            table.habits.use(name, order, place)
-    if table.habits and report and (order is None or order != (options.dates or trained)):
+        if table.conventions:
+            table.conventions.use(name, order, place)
+    if table.conventions and report and (order is None or order != (options.dates or trained)):
         _note_order(table, name, found, order or fitting[0], report)
     return np.asarray(days[found.codes])
 
@@ -219,11 +219,11 @@ def days_of(table: Table, name: str, trained: str | None, options: Options, repo
 def _fitting_orders(table: Table, name: str, found: dates.Dates) -> list[str]:
     """The orders of day and month that fit these dates, and those in earlier parts of the file."""
     fitting = dates.orders([found])
-    if not table.habits:
+    if not table.conventions:
         return fitting
-    earlier = table.habits.orders.get(name, fitting)
-    fitting = table.habits.orders[name] = [one for one in fitting if one in earlier] or earlier
-    table.habits.check(name, fitting, table.where(0), _dates_advice(fitting))
+    earlier = table.conventions.orders.get(name, fitting)
+    fitting = table.conventions.orders[name] = [one for one in fitting if one in earlier] or earlier
+    table.conventions.check(name, fitting, table.where(0), _dates_advice(fitting))
     return fitting
 
 

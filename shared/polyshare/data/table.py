@@ -12,7 +12,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data.habits import Habits
+from polyshare.data.conventions import Conventions
 from polyshare.data.names import key
 from polyshare.data.report import Unreadable, listed
 
@@ -38,7 +38,7 @@ class Table:
     # If the format has nulls: by column, the lines whose empty cell is an empty text, and not a null.
     empty_texts: Mapping[str, Sequence[int]] | None = field(default=None, compare=False)
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
-    habits: Habits | None = field(default=None, compare=False)  # of rows that a model answers
+    conventions: Conventions | None = field(default=None, compare=False)  # of rows that a model answers
     # Columns as the file has them, where `columns` has other names or types: arrays of Arrow, or of JSON's values.
     originals: Mapping[str, Any] = field(default_factory=dict, compare=False)
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.data.conventions import Conventions
 from polyshare.data.files.sources import Source
-from polyshare.data.habits import Habits
 from polyshare.data.inputs import Reader, Values, first_nan
 from polyshare.data.report import Refused, Report
 from polyshare.data.table import Table
@@ -53,7 +53,7 @@ class Network:
         return replace(reader, options=replace(reader.options, originals=originals))
 
     def of_table(self, table: Table, reader: Reader) -> Iterator[Batch]:
-        table = replace(table, habits=table.habits or Habits())
+        table = replace(table, conventions=table.conventions or Conventions())
         parts = reader.batches(table, BATCH_CELLS) if self._can_split else [reader.of_table(table)]
         for number, values in enumerate(parts):
             if number:

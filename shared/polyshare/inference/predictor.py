@@ -17,7 +17,7 @@ from polyshare.data.report import Refused, Report, Totals
 from polyshare.data.table import Table
 from polyshare.inference import objects
 from polyshare.inference.answers import Answers, Batch, joined
-from polyshare.inference.clear_rows import ClearRows
+from polyshare.inference.fast_path import FastPath
 from polyshare.inference.files import Given
 from polyshare.inference.network import Network
 from polyshare.inference.pretrained import media
@@ -68,8 +68,8 @@ class Predictor:
         """
         if len(self.columns) == 1 and isinstance(data, str):
             data = dict.fromkeys(self.columns, data)
-        if self.columns and not parameters and (clear := self._clear_rows.convert(data)):
-            feed, notices = clear
+        if self.columns and not parameters and (converted := self._fast_path.convert(data)):
+            feed, notices = converted
             outputs = self._network.run(feed)
             if first_nan(outputs.values()) is None:
                 return Answers(outputs, notices + self._constant_notices, self.classes, targets=self.targets)
@@ -133,7 +133,7 @@ class Predictor:
                 f"notice: this is a smaller model in {dtype}; its certificate states the loss"
             )
         reader = self._network.reader(Report(), {})
-        self._clear_rows = ClearRows(reader, session.inputs)
+        self._fast_path = FastPath(reader, session.inputs)
         self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
         self.targets = list(rules.get("targets") or [])
         if self._pretrained is not None:

@@ -3,7 +3,7 @@
 Each poll has three steps, and the failure of one does not stop the next:
 
 1. Check that the version in use is not revoked.
-2. If no version is in use, take the newest copy on the shelf. This needs no network.
+2. If no version is in use, take the newest stored copy. This needs no network.
 3. If the reference points to another version, download, verify and prepare it. That runs in a thread, so that a long
    download delays no recall.
 """
@@ -22,7 +22,7 @@ from typing import Generic, NoReturn, TypeVar
 from polyshare.api import AssetDocument
 from polyshare.client.copies import Copy, Registry, Revoked, verified
 from polyshare.errors import Conflict, PolyshareError, Unavailable, Undecided
-from polyshare.serving.shelf import Kept, Shelf
+from polyshare.serving.copy_store import CopyStore, Kept
 from polyshare.verify.report import minute
 
 _T = TypeVar("_T")
@@ -53,16 +53,16 @@ class Follower(Generic[_T]):
         self,
         registry: Registry,
         ref: str,
-        shelf: Shelf,
+        store: CopyStore,
         prepare: Callable[[Copy], _T],
         changed: Callable[[_T | None], None] = lambda value: None,
         *,
         fall_back: bool = False,
     ) -> None:
-        self._registry, self._ref, self._shelf, self._fall_back = registry, ref, shelf, fall_back
+        self._registry, self._ref, self._store, self._fall_back = registry, ref, store, fall_back
         self._prepare, self._changed = prepare, changed
         self._trust_root = registry.trust_root()
-        self._kept = shelf.read()
+        self._kept = store.read()
         self._active: _Prepared[_T] | None = None  # of the first kept copy
         self._download: Future[_Prepared[_T]] | None = None
         self._retry_at: dict[str, float] = {}  # by contract
@@ -105,7 +105,7 @@ class Follower(Generic[_T]):
         self._attempt(_FOLLOW, lambda: self._follow(patience))
         if self._active is not before:
             self._attempt(_ANNOUNCE, self._announce)
-            self._attempt("delete old copies", lambda: self._shelf.tidy(one.id for one in self._kept))
+            self._attempt("delete old copies", lambda: self._store.tidy(one.id for one in self._kept))
 
     def _why_unavailable(self) -> str:
         recall, failure = self._recall, self._failures.get(_FOLLOW)
@@ -144,7 +144,7 @@ class Follower(Generic[_T]):
         while self._active is None and self._kept:
             newest = self._kept[0]
             try:
-                copy = verified(self._shelf.folder_of(newest.id), self._trust_root, self._registry.policy)
+                copy = verified(self._store.folder_of(newest.id), self._trust_root, self._registry.policy)
                 copy = self._registry.proven_again(replace(copy, proven_at=max(copy.proven_at, newest.proven_at)))
             except Revoked as recall:
                 self._obey(recall)
@@ -157,7 +157,7 @@ class Follower(Generic[_T]):
         try:
             self._keep(self._kept[1:] if self._fall_back else [])
         except OSError:
-            self._shelf.forget()  # this works on a full disk, and the list must not name a revoked copy
+            self._store.forget()  # this works on a full disk, and the list must not name a revoked copy
             raise
 
     def _follow(self, patience: float | None) -> None:
@@ -181,8 +181,8 @@ class Follower(Generic[_T]):
 
         def work() -> None:
             try:
-                copy = self._registry.download(document, partial(self._shelf.make_room, copies=self._kept))
-                self._shelf.make_durable(copy)
+                copy = self._registry.download(document, partial(self._store.make_room, copies=self._kept))
+                self._store.make_durable(copy)
                 download.set_result(_Prepared(copy, self._prepare(copy)))
             except Exception as error:
                 if not isinstance(error, _TEMPORARY):
@@ -196,7 +196,7 @@ class Follower(Generic[_T]):
     def _change_over(self, prepared: _Prepared[_T]) -> None:
         new = Kept.of(prepared.copy)
         kept = [new, *(one for one in self._kept if one.contract != new.contract)][:_COPIES]
-        self._shelf.write(kept)
+        self._store.write(kept)
         self._kept = kept
         self._use(prepared)
 
@@ -206,7 +206,7 @@ class Follower(Generic[_T]):
 
     def _keep(self, kept: list[Kept]) -> None:
         self._kept = kept
-        self._shelf.write(kept)
+        self._store.write(kept)
 
     def _announce(self) -> None:
         value = self._current_or_none()

@@ -12,18 +12,18 @@ from polyshare.client.connection import Connection
 from polyshare.client.copies import Policy, Registry
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
+from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.follower import Follower
 from polyshare.serving.link import Link
-from polyshare.serving.shelf import Shelf
 from tests.support.lying_registry import lying_registry
 from tests.support.served_model import REF
 
 
 def follower_of(late, profile=None, *, prepare=lambda copy: copy.version, policy=None, ref=REF, folder=None, **options):
     registry = Registry(Connection(profile or late.profile), policy or Policy(), False, Silent())
-    shelf = Shelf(folder or late.home / "copies", registry.describe(ref))
-    shelf._lock.release()  # as if each follower's process ended before the next one starts
-    return Follower(registry, ref, shelf, prepare, **options)
+    store = CopyStore(folder or late.home / "copies", registry.describe(ref))
+    store._lock.release()  # as if each follower's process ended before the next one starts
+    return Follower(registry, ref, store, prepare, **options)
 
 
 def polled(follower):
@@ -237,8 +237,8 @@ def test_copy_with_a_further_file_is_set_aside_and_downloaded_again(late):
 
 
 def test_servers_that_share_a_folder_get_their_own_shelves(tmp_path):
-    shelves = [Shelf.below(tmp_path, subject) for subject in ("production", "production", "staging")]
-    assert len({shelf.folder_of("a") for shelf in shelves}) == 3
+    stores = [CopyStore.below(tmp_path, subject) for subject in ("production", "production", "staging")]
+    assert len({store.folder_of("a") for store in stores}) == 3
 
 
 def test_recall_is_obeyed_while_the_ledger_sends_no_proof(late):

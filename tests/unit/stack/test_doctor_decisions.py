@@ -88,7 +88,7 @@ def test_a_broken_network_is_not_taken_for_enforced_policies() -> None:
 def test_gpus_before_turing_need_another_image(labels: dict[str, str], name: str, is_old: bool) -> None:
     (finding,) = describe_gpus([node(labels, 1)])
     assert (finding.what, finding.warning) == (f"GPU type {name}", is_old)
-    assert ("CUDA 12" in finding.mend) == is_old
+    assert ("CUDA 12" in finding.advice) == is_old
 
 
 def test_unknown_and_unusable_gpus_are_warnings() -> None:
@@ -96,7 +96,7 @@ def test_unknown_and_unusable_gpus_are_warnings() -> None:
     assert unknown.warning
     assert unknown.found.startswith("2 of unknown compute capability")
     assert hidden.warning
-    assert "device plugin" in hidden.mend
+    assert "device plugin" in hidden.advice
 
 
 def test_the_default_gpu_type_can_run_pytorch() -> None:

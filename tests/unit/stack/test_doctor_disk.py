@@ -15,4 +15,4 @@ def test_a_disk_is_reported_before_seaweedfs_refuses_writes(total, free, well, t
     monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(total=total * GIB, free=free * GIB))
     disk = next(machine._space(Layout(tmp_path)))
     assert disk.well == well
-    assert ("below 42.00 GiB" if total == 4000 else "below 2.20 GiB") in disk.mend
+    assert ("below 42.00 GiB" if total == 4000 else "below 2.20 GiB") in disk.advice

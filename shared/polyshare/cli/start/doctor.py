@@ -6,7 +6,6 @@ import signal
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 import click
@@ -91,18 +90,29 @@ def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Ca
 
 
 def _print_json(well: bool, findings: list[Finding], variables: Variables) -> None:
-    report = {"well": well, "findings": [asdict(finding) for finding in findings]}
+    report = {"well": well, "findings": [_as_json(finding) for finding in findings]}
     if variables:
         report |= {"variables": variables, "tfvars": to_hcl(variables)}
     echo_json(report, indent=2)
+
+
+def _as_json(finding: Finding) -> dict[str, object]:
+    """The names of these fields are part of the public interface."""
+    return {
+        "what": finding.what,
+        "well": finding.well,
+        "found": finding.found,
+        "mend": finding.advice,
+        "warning": finding.warning,
+    }
 
 
 def _print_text(well: bool, findings: list[Finding], variables: Variables) -> None:
     for finding in findings:
         echo(f"{_mark(finding)} {finding.what}: {finding.found}")
         needs_attention = finding.warning or not finding.well
-        if needs_attention and finding.mend:
-            echo(f"       → {finding.mend}")
+        if needs_attention and finding.advice:
+            echo(f"       → {finding.advice}")
     if variables:
         echo("")
         echo("# Terraform's variables, for my.tfvars. Replace the host name with yours.")

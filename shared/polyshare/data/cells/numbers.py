@@ -49,9 +49,9 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
     elif _assumed(table, options, has_commas=False) == "." and "," not in _needed_earlier(table, name):
         found = _plain(cells, room)
-        if found and table.habits and (row := pc.index(pc.match_substring(cells, "."), True).as_py()) >= 0:
-            table.habits.marks[name] = {"."}
-            table.habits.use(name, ".", table.where(row, name))
+        if found and table.conventions and (row := pc.index(pc.match_substring(cells, "."), True).as_py()) >= 0:
+            table.conventions.marks[name] = {"."}
+            table.conventions.use(name, ".", table.where(row, name))
     found = found or _spelled(table, name, options)
     codes = words.missing_numbers(options)
     return replace(found, values=np.where(np.isin(found.values, codes), np.nan, found.values)) if codes else found
@@ -98,9 +98,9 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
     as_point, as_comma = _parsed(values, point, "."), _parsed(values, comma, ",")
     unclear = point & comma & (as_point != as_comma)  # such as 1,234
     needed = _needed(point, comma) | _needed_earlier(table, name)
-    if table.habits and needed:
-        table.habits.marks[name] = needed
-        table.habits.check(name, [_only(needed) or options.decimal], table.where(0), _ADVICE)
+    if table.conventions and needed:
+        table.conventions.marks[name] = needed
+        table.conventions.check(name, [_only(needed) or options.decimal], table.where(0), _ADVICE)
     mark, assumed, ambiguous = _only(needed), "", None
     if unclear.any():
         has_commas = pc.any(pc.match_substring(values.filter(unclear), ",")).as_py()
@@ -126,19 +126,19 @@ def _decide(
         mark = _assumed(table, options, has_commas=has_commas)
     if not mark:
         return "", "", Unreadable(f"{where}: the {sign} can mark decimals or thousands. Choose with {_ADVICE}")
-    if table.habits:
-        where = table.habits.use(name, mark, where)
+    if table.conventions:
+        where = table.conventions.use(name, mark, where)
     marks = "thousands" if has_commas == (mark == ".") else "decimals"
     if marks == "thousands" and not needed and not options.decimal:
         return mark, f"{where}: {sign}s are read as marks of thousands ({_ADVICE})", None
-    if table.habits and mark != (options.decimal or _usual(table, options, has_commas=has_commas)):
+    if table.conventions and mark != (options.decimal or _usual(table, options, has_commas=has_commas)):
         return mark, f"{where}: {sign}s are read as marks of {marks}, as other cells show ({_ADVICE})", None
     return mark, "", None
 
 
 def _needed_earlier(table: Table, name: str) -> set[str]:
     """The decimal marks that a column needed in earlier parts of its table."""
-    return table.habits.marks.get(name, set()) if table.habits else set()
+    return table.conventions.marks.get(name, set()) if table.conventions else set()
 
 
 def _assumed(table: Table, options: Options, *, has_commas: bool) -> str:

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from polyshare.data.cells import numbers
+from polyshare.data.conventions import Conventions
 from polyshare.data.files import charsets, delimited, formats, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import BEGINNING, Source, naming
-from polyshare.data.habits import Habits
 from polyshare.data.options import Options
 from polyshare.data.report import Report
 from polyshare.data.table import Table
@@ -19,12 +19,12 @@ SIZE = BEGINNING  # of a part: the characters of a text, or the bytes of numbers
 
 def read(source: Source, options: Options, report: Report, expected: Expected, size: int = SIZE) -> Iterator[Table]:
     """Like `formats.read`. Delimited text, JSON Lines and Parquet come in parts. Raises Unreadable."""
-    habits = Habits()
+    conventions = Conventions()
     marks: list[str] = []
     with naming(source.name):
         for part in _parts(source, options, report, expected, size):
             marks = marks or [numbers.decimal_mark(part)]  # the first rows show it for the whole file
-            yield replace(formats.with_partitions(part, source), habits=habits, decimal_marks=marks)
+            yield replace(formats.with_partitions(part, source), conventions=conventions, decimal_marks=marks)
 
 
 def _parts(source: Source, options: Options, report: Report, expected: Expected, size: int) -> Iterator[Table]:

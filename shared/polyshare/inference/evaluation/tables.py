@@ -279,7 +279,7 @@ def _by_position(table: Table, names: Sequence[str], target: str, report: Report
 
 
 def _only(table: Table, name: str) -> Table:
-    return replace(table, columns={name: table.columns[name]}, originals={}, habits=None)
+    return replace(table, columns={name: table.columns[name]}, originals={}, conventions=None)
 
 
 def _cells(table: Table) -> Cells:

@@ -98,12 +98,12 @@ def _follow(
 ) -> Callable[[], Model]:
     """Load the first version, and follow the reference in a thread."""
     from polyshare.client.proofs.memory import state_folder
+    from polyshare.serving.copy_store import CopyStore
     from polyshare.serving.follower import Follower
-    from polyshare.serving.shelf import Shelf
 
     registry = follow.registry(max_age, onnx=True)
-    shelf = Shelf.below(folder or state_folder() / "serve", registry.describe(ref))
-    follower = Follower(registry, ref, shelf, partial(_tried, hardware=hardware), fall_back=follow.fall_back)
+    store = CopyStore.below(folder or state_folder() / "serve", registry.describe(ref))
+    follower = Follower(registry, ref, store, partial(_tried, hardware=hardware), fall_back=follow.fall_back)
     follower.start(follow.interval)
     threading.Thread(target=follower.run, args=(follow.interval,), name="follower", daemon=True).start()
     return follower.current

@@ -45,14 +45,14 @@ def _keep_link(
 ) -> NoReturn:
     """Keep a link on the current version, until the process is ended."""
     from polyshare.domain.assets import Reference
+    from polyshare.serving.copy_store import CopyStore
     from polyshare.serving.follower import Follower
     from polyshare.serving.link import Link
-    from polyshare.serving.shelf import Shelf
 
     name = Reference.parse(ref).name or ref
     link = Link(path or Path(f"{name}-onnx" if onnx else name), command)
     registry = follow.registry(max_age, onnx=onnx)
-    shelf = Shelf(link.copies, registry.describe(ref))
-    follower = Follower(registry, ref, shelf, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
+    store = CopyStore(link.copies, registry.describe(ref))
+    follower = Follower(registry, ref, store, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
     follower.start(follow.interval)
     follower.run(follow.interval)

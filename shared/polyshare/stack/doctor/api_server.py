@@ -28,7 +28,7 @@ class Address:
 
 def check_steps_policy(jobs: KubernetesApi) -> Finding:
     """Whether Argo's pods in the jobs' namespace may connect to all current endpoints of the API server."""
-    what, mend = "NetworkPolicy steps", "run terraform apply again: it reads the current endpoints"
+    what, advice = "NetworkPolicy steps", "run terraform apply again: it reads the current endpoints"
     policy = jobs.get(POLICIES, "steps")
     if policy is None:
         return Finding(what, False, f"does not exist in namespace {jobs.namespace}", "apply the Terraform module")
@@ -37,7 +37,7 @@ def check_steps_policy(jobs: KubernetesApi) -> Finding:
     current = endpoints(jobs)
     blocked = [address for address in current if not allows(policy, address)]
     if blocked:
-        return Finding(what, False, f"blocks the API server at {listed(blocked)}, so jobs can hang", mend)
+        return Finding(what, False, f"blocks the API server at {listed(blocked)}, so jobs can hang", advice)
     return Finding(what, True, f"allows the API server at {listed(current)}")
 
 

@@ -11,11 +11,11 @@ _FAILURES = (PolyshareError, OSError, ValueError, KeyError)
 
 
 class ProbeFailed(PolyshareError):
-    """A probe could not run, so its subject is not tested. `mend` says what to do."""
+    """A probe could not run, so its subject is not tested. `advice` says what to do."""
 
-    def __init__(self, message: str, mend: str) -> None:
+    def __init__(self, message: str, advice: str) -> None:
         super().__init__(message)
-        self.mend = mend
+        self.advice = advice
 
 
 def attempt(name: str, check: Iterator[Finding]) -> Iterator[Finding]:
@@ -23,7 +23,7 @@ def attempt(name: str, check: Iterator[Finding]) -> Iterator[Finding]:
     try:
         yield from check
     except ProbeFailed as error:
-        yield Finding(name, False, f"not tested: {error.message}", error.mend)
+        yield Finding(name, False, f"not tested: {error.message}", error.advice)
     except NotFound as error:
         yield Finding(name, False, error.message, "create it, or correct the setting that names it")
     except _FAILURES as error:

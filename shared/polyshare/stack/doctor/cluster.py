@@ -62,8 +62,8 @@ def _functions(seen: Seen) -> Iterator[Finding]:
     revisions = {r["metadata"]["name"]: r for r in seen.cluster.list(_REVISIONS)}
     for function in FUNCTIONS:
         if function not in seen.services:
-            mend = f"apply the Terraform module to namespace {seen.cluster.namespace}, or give --namespace"
-            yield Finding(f"function {function}", False, "no Knative Service has it as FUNCTION_TARGET", mend)
+            advice = f"apply the Terraform module to namespace {seen.cluster.namespace}, or give --namespace"
+            yield Finding(f"function {function}", False, "no Knative Service has it as FUNCTION_TARGET", advice)
         else:
             yield _function(seen, function, seen.services[function], revisions)
 
@@ -78,10 +78,10 @@ def _function(seen: Seen, function: str, service: Object, revisions: Mapping[str
         running = sum(pod["status"].get("phase") == "Running" for pod in pods)
         counted = "1 pod" if running == 1 else f"{running or 'no'} pods"
         return Finding(f"function {function}", True, f"{newest}, {counted}")
-    why, mend = fault
+    why, advice = fault
     if ready and ready != newest:
         why += f"; {ready} still serves"
-    return Finding(f"function {function}", False, f"service {name}: {why}", mend)
+    return Finding(f"function {function}", False, f"service {name}: {why}", advice)
 
 
 def _fault_of_pods(seen: Seen, pods: Sequence[Object], log: str) -> tuple[str, str] | None:
@@ -91,8 +91,8 @@ def _fault_of_pods(seen: Seen, pods: Sequence[Object], log: str) -> tuple[str, s
             return waits, f"fix this dependency; {log}"
     for pod in pods:
         if stuck := _stuck(pod):
-            why, mend = stuck
-            return why, f"{mend}; {log}"
+            why, advice = stuck
+            return why, f"{advice}; {log}"
     return None
 
 
@@ -118,8 +118,8 @@ def _broker(seen: Seen) -> Iterator[Finding]:
     if not brokers:
         yield Finding("broker", False, "does not exist", "apply the Terraform module")
     for broker in brokers:
-        mend = "check Knative Eventing's controllers above, and the broker's config"
-        yield _ready(f"broker {broker['metadata']['name']}", broker, mend)
+        advice = "check Knative Eventing's controllers above, and the broker's config"
+        yield _ready(f"broker {broker['metadata']['name']}", broker, advice)
 
 
 def _triggers(seen: Seen) -> Iterator[Finding]:
@@ -131,8 +131,8 @@ def _triggers(seen: Seen) -> Iterator[Finding]:
             if found:
                 yield _ready(name, found[0], "fix its broker and its subscriber, which are listed above")
             elif event not in (events.SWEEP_DUE, events.INBOX_CHANGED):  # sources may send those directly
-                mend = "apply the Terraform module; until then sweep does this work, more slowly"
-                yield Finding(name, False, "does not exist", mend)
+                advice = "apply the Terraform module; until then sweep does this work, more slowly"
+                yield Finding(name, False, "does not exist", advice)
 
 
 def _timer(seen: Seen) -> Iterator[Finding]:
@@ -151,8 +151,10 @@ def _templates(seen: Seen) -> Iterator[Finding]:
     namespace = _jobs_namespace(seen)
     names = {template["metadata"]["name"] for template in seen.cluster.at(namespace).list(_WORKFLOW_TEMPLATES)}
     for name in _TEMPLATES:
-        mend = f"kubectl -n {namespace} apply -f infra/workflows/{name.removeprefix('polyshare-')}.yaml"
-        yield Finding(f"workflow template {name}", name in names, "exists" if name in names else "does not exist", mend)
+        advice = f"kubectl -n {namespace} apply -f infra/workflows/{name.removeprefix('polyshare-')}.yaml"
+        yield Finding(
+            f"workflow template {name}", name in names, "exists" if name in names else "does not exist", advice
+        )
 
 
 def _api_server(seen: Seen) -> Iterator[Finding]:
@@ -194,16 +196,16 @@ def _pods(seen: Seen) -> Iterator[Finding]:
 def _pod(seen: Seen, pod: Object) -> Finding:
     name, status = pod["metadata"]["name"], pod["status"]
     why = f"is {status.get('phase', 'unknown')}, and not ready"
-    mend = f"kubectl -n {seen.cluster.namespace} describe pod {name}"
+    advice = f"kubectl -n {seen.cluster.namespace} describe pod {name}"
     if stuck := _stuck(pod):
-        why, mend = stuck[0], f"{stuck[1]}; {mend}"
+        why, advice = stuck[0], f"{stuck[1]}; {advice}"
     is_ready = any(one["type"] == "Ready" and one["status"] == "True" for one in status.get("conditions") or ())
-    return Finding(f"pod {name}", is_ready, "ready" if is_ready else why, mend)
+    return Finding(f"pod {name}", is_ready, "ready" if is_ready else why, advice)
 
 
-def _ready(name: str, resource: Object, mend: str) -> Finding:
+def _ready(name: str, resource: Object, advice: str) -> Finding:
     unready = _unready(resource)
-    return Finding(name, not unready, unready or "ready", mend)
+    return Finding(name, not unready, unready or "ready", advice)
 
 
 def _unready(resource: Object) -> str:

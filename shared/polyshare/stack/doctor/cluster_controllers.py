@@ -35,9 +35,9 @@ def kinds(seen: Seen) -> Iterator[Finding]:
         served = seen.cluster.served(f"{group}/{version}")
         missing = ", ".join(f"{name}.{group}/{version}" for name in sorted(needed - served))
         oldest = ".".join(map(str, _OLDEST[part]))
-        mend = f"install {part} {oldest} or newer (its custom resource definitions first)"
+        advice = f"install {part} {oldest} or newer (its custom resource definitions first)"
         found = f"{missing} is missing" if missing else f"serves {version}"
-        yield Finding(f"{part} ({group})", not missing, found, mend)
+        yield Finding(f"{part} ({group})", not missing, found, advice)
 
 
 def controllers(seen: Seen) -> Iterator[Finding]:
@@ -50,17 +50,17 @@ def controllers(seen: Seen) -> Iterator[Finding]:
             deployment = deployments[name]
             at = deployment["metadata"]["namespace"]
             wanted, available = deployment["spec"].get("replicas", 1), deployment["status"].get("availableReplicas", 0)
-            mend = f"kubectl -n {at} describe deployment {name}; kubectl -n {at} logs deployment/{name}"
+            advice = f"kubectl -n {at} describe deployment {name}; kubectl -n {at} logs deployment/{name}"
             if not wanted:
-                mend = f"kubectl -n {at} scale deployment {name} --replicas=1"
+                advice = f"kubectl -n {at} scale deployment {name} --replicas=1"
             version = _version(deployment)
             old = version is not None and version < _OLDEST[part]
             found = f"{available} of {wanted} replicas available"
             if version is not None:
                 found = f"{part} {version[0]}.{version[1]}, {found}"
             if old:
-                mend = f"upgrade {part} to {'.'.join(map(str, _OLDEST[part]))} or newer"
-            yield Finding(f"{part}: {name}", available > 0 and not old, found, mend)
+                advice = f"upgrade {part} to {'.'.join(map(str, _OLDEST[part]))} or newer"
+            yield Finding(f"{part}: {name}", available > 0 and not old, found, advice)
 
 
 def _version(deployment: Object) -> tuple[int, int] | None:

@@ -68,8 +68,8 @@ def describe_gpus(nodes: list[Object]) -> Iterator[Finding]:
         found = f"the labels of {', '.join(hidden)} name a GPU, but pods can't request {_NVIDIA} there"
         findings.append(Finding("GPU nodes", True, found, "install NVIDIA's driver and device plugin", warning=True))
     if amd := sum(_allocatable(node, _AMD) for node in nodes):
-        mend = f"set gpu-resource in jobs.parameters to {_AMD}, and train with your own oci: image that has ROCm"
-        findings.append(Finding("AMD GPUs", True, f"{amd}, which uv:torch can't use", mend, warning=True))
+        advice = f"set gpu-resource in jobs.parameters to {_AMD}, and train with your own oci: image that has ROCm"
+        findings.append(Finding("AMD GPUs", True, f"{amd}, which uv:torch can't use", advice, warning=True))
     yield from findings or [Finding("GPUs", True, "no node has one, so trainings use the CPU")]
 
 

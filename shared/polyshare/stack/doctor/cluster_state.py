@@ -30,8 +30,8 @@ def database(seen: Seen) -> Iterator[Finding]:
                 found = revision_of(connection)
                 yield from older_translations(connection)
         except sa.exc.DBAPIError as error:
-            mend = "check that the server runs, its log, and the password in its Secret"
-            yield Finding("database", False, str(error.orig).strip(), mend)
+            advice = "check that the server runs, its log, and the password in its Secret"
+            yield Finding("database", False, str(error.orig).strip(), advice)
             return
         except Conflict as error:
             yield Finding("database", False, error.message, "see docs/upgrade.md")
@@ -39,8 +39,8 @@ def database(seen: Seen) -> Iterator[Finding]:
         finally:
             engine.dispose()
     well = found is not None and found >= REVISION
-    mend = "run the image functions with the arguments polyshare.catalogue upgrade"
-    yield Finding("database", well, f"revision {found}, this release needs {REVISION}", mend)
+    advice = "run the image functions with the arguments polyshare.catalogue upgrade"
+    yield Finding("database", well, f"revision {found}, this release needs {REVISION}", advice)
 
 
 def buckets(seen: Seen) -> Iterator[Finding]:
@@ -49,12 +49,12 @@ def buckets(seen: Seen) -> Iterator[Finding]:
     with reached_store(seen) as store:
         is_complete = True
         for bucket, name in names.items():
-            mend = f"check that the store runs, and the key's permissions; or set POLYSHARE_BUCKET_{bucket.upper()}"
+            advice = f"check that the store runs, and the key's permissions; or set POLYSHARE_BUCKET_{bucket.upper()}"
             try:
-                yield Finding(f"bucket {name}", True, store.describe(bucket), mend)
+                yield Finding(f"bucket {name}", True, store.describe(bucket), advice)
             except PolyshareError as error:
                 is_complete = False
-                yield Finding(f"bucket {name}", False, error.message, mend)
+                yield Finding(f"bucket {name}", False, error.message, advice)
         if is_complete:
             try:
                 probe(store)
@@ -65,7 +65,9 @@ def buckets(seen: Seen) -> Iterator[Finding]:
 
 def ledger(seen: Seen) -> Iterator[Finding]:
     settings = settings_of(seen)
-    mend = "check that most validators run, and that POLYSHARE_LEDGER_RPC and POLYSHARE_TRUST_ROOT belong to one chain"
+    advice = (
+        "check that most validators run, and that POLYSHARE_LEDGER_RPC and POLYSHARE_TRUST_ROOT belong to one chain"
+    )
     for number, url in enumerate(settings.ledger_rpc.split(","), 1):
         name = f"ledger node {number}"
         try:
@@ -74,8 +76,8 @@ def ledger(seen: Seen) -> Iterator[Finding]:
                 with Rpc(near, timeout=10) as rpc:
                     block = rpc.call("eth_getBlockByNumber", "latest", False)
         except PolyshareError as error:
-            yield Finding(name, False, error.message, mend)
+            yield Finding(name, False, error.message, advice)
             continue
         age = time.time() - int(block["timestamp"], 16)
         found = f"block {int(block['number'], 16)}, {max(age, 0):.0f} s old; its contracts match the trust root"
-        yield Finding(name, age < _OLD_BLOCK, found, mend)
+        yield Finding(name, age < _OLD_BLOCK, found, advice)

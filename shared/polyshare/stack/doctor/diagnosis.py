@@ -37,8 +37,8 @@ def examine_cluster(
         version = (cluster.read("/version/") or {}).get("gitVersion", "")
         deployed = is_deployed(cluster)
     except PolyshareError as error:
-        mend = "set KUBECONFIG to a kubeconfig for the cluster, with an account that can read its objects"
-        return Diagnosis([Finding("cluster", False, error.message, mend)])
+        advice = "set KUBECONFIG to a kubeconfig for the cluster, with an account that can read its objects"
+        return Diagnosis([Finding("cluster", False, error.message, advice)])
     findings = [check_version(cluster.server, version)]
     if deployed:
         findings += examine_deployment(cluster)
@@ -47,10 +47,10 @@ def examine_cluster(
         return Diagnosis(findings)
     absent = f"nothing is deployed in namespace {cluster.namespace}"
     if end_to_end:
-        mend = "apply the Terraform module first, or give --namespace"
-        return Diagnosis([*findings, Finding("end to end", False, f"not tested: {absent}", mend)])
-    mend = "apply the Terraform module when the checks below pass; if it is deployed elsewhere, give --namespace"
-    findings.append(Finding("polyshare", True, absent, mend, warning=True))
+        advice = "apply the Terraform module first, or give --namespace"
+        return Diagnosis([*findings, Finding("end to end", False, f"not tested: {absent}", advice)])
+    advice = "apply the Terraform module when the checks below pass; if it is deployed elsewhere, give --namespace"
+    findings.append(Finding("polyshare", True, absent, advice, warning=True))
     requirements, variables = examine_requirements(cluster, probe_image, say)
     return Diagnosis(findings + requirements, variables)
 
@@ -58,8 +58,8 @@ def examine_cluster(
 def check_version(server: str, version: str) -> Finding:
     """`version` is the API server's, such as `v1.33.5-eks-113cf36`."""
     numbers = tuple(int(number) for number in re.findall(r"\d+", version)[:2])
-    mend = "upgrade Kubernetes to {}.{} or newer".format(*_OLDEST_KUBERNETES)
-    return Finding("cluster", numbers >= _OLDEST_KUBERNETES, f"{server}, Kubernetes {version}", mend)
+    advice = "upgrade Kubernetes to {}.{} or newer".format(*_OLDEST_KUBERNETES)
+    return Finding("cluster", numbers >= _OLDEST_KUBERNETES, f"{server}, Kubernetes {version}", advice)
 
 
 def _end_to_end(cluster: KubernetesApi, say: Callable[[str], None]) -> Iterator[Finding]:

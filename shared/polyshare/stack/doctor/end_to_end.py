@@ -56,8 +56,8 @@ class _Steps:
         try:
             asset = register().id
         except PolyshareError as error:
-            mend = "fix the cause; your profile (polyshare login) must be that of a publisher in this registry"
-            yield Finding(what, False, error.message, mend)
+            advice = "fix the cause; your profile (polyshare login) must be that of a publisher in this registry"
+            yield Finding(what, False, error.message, advice)
             return None
         self._say(f"waiting for {asset}; polyshare status shows its progress")
         try:

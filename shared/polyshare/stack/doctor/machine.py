@@ -48,7 +48,7 @@ _MAX_SKEW = 5.0  # seconds
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """The result of one check. `mend` says how to fix a problem.
+    """The result of one check. `advice` says how to fix a problem.
 
     A `warning` is no problem, but no success either: the cluster has a limit, or a test was skipped on purpose.
     """
@@ -56,7 +56,7 @@ class Finding:
     what: str
     well: bool
     found: str
-    mend: str = ""
+    advice: str = ""
     warning: bool = False
 
 
@@ -106,8 +106,8 @@ def _machine(layout: Layout) -> Iterator[Finding]:
     known = platform.machine() in ("x86_64", "aarch64")
     yield Finding("machine", known, f"{platform.system()} {platform.machine()}", "use Linux on x86-64 or arm64")
     memory = psutil.virtual_memory().available
-    mend = "close other programs: store, chain and functions need about 1 GiB"
-    yield Finding("memory", memory >= _ENOUGH_MEMORY, f"{show_bytes(memory)} available", mend)
+    advice = "close other programs: store, chain and functions need about 1 GiB"
+    yield Finding("memory", memory >= _ENOUGH_MEMORY, f"{show_bytes(memory)} available", advice)
 
 
 def _gpus(layout: Layout) -> Iterator[Finding]:
@@ -126,26 +126,26 @@ def _programs(layout: Layout) -> Iterator[Finding]:
 
 
 def _sandbox(layout: Layout) -> Iterator[Finding]:
-    mend = remedy(installed=bubblewrap.find() is not None)
+    advice = remedy(installed=bubblewrap.find() is not None)
     try:
         yield Finding("sandbox for uv: environments", True, choose("uv:").name)
     except PolyshareError as error:
-        yield Finding("sandbox for uv: environments", False, error.message.removesuffix(f". {mend}"), mend)
+        yield Finding("sandbox for uv: environments", False, error.message.removesuffix(f". {advice}"), advice)
     try:
         yield Finding("engine for oci: images", True, container.probe("doctor").name)
     except PolyshareError:
         yield Finding("engine for oci: images", True, "none (optional: install podman or docker to use oci: images)")
     closed = bool(isolation())
     found = "in a network namespace" if closed else "other users of this machine can rewrite the embedded ledger"
-    yield Finding("isolation of the ledger's node", closed, found, f"Restart the registry after this fix. {mend}")
+    yield Finding("isolation of the ledger's node", closed, found, f"Restart the registry after this fix. {advice}")
 
 
 def _space(layout: Layout) -> Iterator[Finding]:
     folder = next(path for path in (layout.data, *layout.data.parents) if path.exists())
     disk = shutil.disk_usage(folder)
     enough = _ENOUGH_SPACE + disk.total * _STORE_RESERVE
-    mend = f"free some space on the disk of {folder}: below {show_bytes(enough)}, uploads and jobs can fail"
-    yield Finding("disk", disk.free >= enough, f"{show_bytes(disk.free)} free for {layout.data}", mend)
+    advice = f"free some space on the disk of {folder}: below {show_bytes(enough)}, uploads and jobs can fail"
+    yield Finding("disk", disk.free >= enough, f"{show_bytes(disk.free)} free for {layout.data}", advice)
     inodes = os.statvfs(folder)
     few = inodes.f_files > 0 and inodes.f_favail < 100_000
     yield Finding("inodes", not few, f"{inodes.f_favail} free", f"remove files from the disk of {folder}")
@@ -163,39 +163,39 @@ def _processes(layout: Layout) -> Iterator[Finding]:
 
     state = read_json(layout.stack) or {}
     for name, pid in state.get("pids", {}).items():
-        mend = f"it is restarted automatically; if it keeps failing, see {layout.log / name}.log"
+        advice = f"it is restarted automatically; if it keeps failing, see {layout.log / name}.log"
         try:
             process = psutil.Process(pid)
             alive = process.status() != psutil.STATUS_ZOMBIE  # killed, and not yet restarted
             found = f"process {pid}, {show_bytes(process.memory_info().rss)}"
         except psutil.NoSuchProcess:
             alive = False
-        yield Finding(name, alive, found if alive else f"process {pid} is gone", mend)
+        yield Finding(name, alive, found if alive else f"process {pid} is gone", advice)
     if not state.get("pids"):
         yield Finding("stack", False, "starting, or failed to start", f"wait a moment, then see {layout.log}")
 
 
 def _functions(layout: Layout) -> Iterator[Finding]:
     url = (read_json(layout.settings) or {})["functions_url"]
-    mend = f"see {layout.log / 'functions.log'}; then restart: polyshare down, polyshare up"
+    advice = f"see {layout.log / 'functions.log'}; then restart: polyshare down, polyshare up"
     with httpx.Client(timeout=10, trust_env=False) as client:
         for name in FUNCTIONS:
             try:
                 status = client.get(url.format(function=name) + "/healthz").status_code
             except httpx.HTTPError as error:
-                yield Finding(f"function {name}", False, str(error) or type(error).__name__, mend)
+                yield Finding(f"function {name}", False, str(error) or type(error).__name__, advice)
             else:
-                yield Finding(f"function {name}", status == 200, f"answers {status}", mend)
+                yield Finding(f"function {name}", status == 200, f"answers {status}", advice)
 
 
 def _store(layout: Layout) -> Iterator[Finding]:
     settings = Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})
-    mend = f"free disk space; then see {layout.log / 'store.log'}" if settings.s3_folder else "see docs/stores.md"
+    advice = f"free disk space; then see {layout.log / 'store.log'}" if settings.s3_folder else "see docs/stores.md"
     try:
         check_store(settings)
         yield Finding("object store", True, f"{settings.s3_endpoint} reads and writes")
     except PolyshareError as error:
-        yield Finding("object store", False, error.message, mend)
+        yield Finding("object store", False, error.message, advice)
 
 
 def _chain(layout: Layout) -> Iterator[Finding]:
@@ -217,8 +217,8 @@ def _chain(layout: Layout) -> Iterator[Finding]:
 def _clock(layout: Layout) -> Iterator[Finding]:
     """After a clock is set back, new tokens and presigned URLs are not valid yet."""
     ahead = layout.stack.stat().st_mtime - time.time()
-    mend = "correct this machine's clock, then restart: polyshare down, polyshare up"
-    yield Finding("clock", ahead <= _MAX_SKEW, time.strftime("%Y-%m-%d %H:%M:%S %Z"), mend)
+    advice = "correct this machine's clock, then restart: polyshare down, polyshare up"
+    yield Finding("clock", ahead <= _MAX_SKEW, time.strftime("%Y-%m-%d %H:%M:%S %Z"), advice)
 
 
 def _database(layout: Layout) -> Iterator[Finding]:
@@ -232,19 +232,19 @@ def _database(layout: Layout) -> Iterator[Finding]:
     if not is_own and not layout.database.exists():
         yield Finding("database", True, "not created yet")
         return
-    mend = f"rebuild it: polyshare down, then polyshare rebuild --data {layout.data}"
+    advice = f"rebuild it: polyshare down, then polyshare rebuild --data {layout.data}"
     if is_own:
-        mend = "check that PostgreSQL runs; if its data are lost, rebuild the database: see docs/operate.md"
+        advice = "check that PostgreSQL runs; if its data are lost, rebuild the database: see docs/operate.md"
     embedded = f"sqlite:///file:{layout.database}?mode=ro&uri=true"
     engine = make_engine(settings["database"] if is_own else embedded, pool=1)
     try:
         with engine.connect() as connection:
             verdict = "PostgreSQL answers" if is_own else connection.scalar(sa.text("PRAGMA quick_check(1)"))
-            yield Finding("database", is_own or verdict == "ok", str(verdict), mend)
+            yield Finding("database", is_own or verdict == "ok", str(verdict), advice)
             yield from _backlog(connection, layout)
             yield from older_translations(connection)
     except (SQLAlchemyError, sqlite3.Error) as error:
-        yield Finding("database", False, str(error).partition("\n")[0], mend)
+        yield Finding("database", False, str(error).partition("\n")[0], advice)
     finally:
         engine.dispose()
 
@@ -273,7 +273,7 @@ def _backlog(connection: sa.Connection, layout: Layout) -> Iterator[Finding]:
     }
     for what, (query, log) in checks.items():
         count = connection.scalar(sa.text(query), old)
-        mend = f"the running stack retries them; if they remain, see {layout.log / log}"
-        yield Finding(what, count == 0, f"{count} older than {_OVERDUE / 60:.0f} minutes", mend)
+        advice = f"the running stack retries them; if they remain, see {layout.log / log}"
+        yield Finding(what, count == 0, f"{count} older than {_OVERDUE / 60:.0f} minutes", advice)
     rejected = connection.scalar(sa.text("SELECT count(*) FROM writes WHERE state = 'rejected'"))
     yield Finding("records refused by the ledger", rejected == 0, str(rejected), "see the reason with polyshare status")

@@ -54,8 +54,8 @@ def _check_ingress(cluster: KubernetesApi, variables: Variables) -> Finding:
     namespaces = _namespaces_of(cluster, _PROXIES[ingress]) if ingress in _PROXIES else set()
     assign(variables, "network.callers", sorted({"knative-serving", *namespaces}))
     if not namespaces:
-        mend = "install the ingress if it is missing, and add the namespace of its proxies to network.callers"
-        return Finding("Knative's ingress", True, f"found no proxies of {ingress}", mend, warning=True)
+        advice = "install the ingress if it is missing, and add the namespace of its proxies to network.callers"
+        return Finding("Knative's ingress", True, f"found no proxies of {ingress}", advice, warning=True)
     return Finding("Knative's ingress", True, f"{ingress}, in {', '.join(sorted(namespaces))}")
 
 

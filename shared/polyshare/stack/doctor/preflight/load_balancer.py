@@ -29,8 +29,8 @@ def check_load_balancer(cluster: KubernetesApi, probes: Probes, variables: Varia
         yield Finding(_WHAT, True, f"a test Service got the address {address}")
     else:
         assign(variables, "address.service.type", "NodePort")
-        mend = f"forward port {_HTTPS} of your host name to the gateway's node port, or install one, such as MetalLB"
-        yield Finding(_WHAT, True, f"none: a test Service got no address in {_SECONDS} s", mend, warning=True)
+        advice = f"forward port {_HTTPS} of your host name to the gateway's node port, or install one, such as MetalLB"
+        yield Finding(_WHAT, True, f"none: a test Service got no address in {_SECONDS} s", advice, warning=True)
 
 
 def judge_without_probe(services: list[Object], nodes: list[Object]) -> Finding | None:
@@ -41,15 +41,15 @@ def judge_without_probe(services: list[Object], nodes: list[Object]) -> Finding 
         uses_https = any(port["port"] == _HTTPS for port in service["spec"]["ports"])
         if uses_https and node_addresses.intersection(_addresses(service)):  # as Traefik does on k3s
             found = f"it uses the nodes' addresses, and {_name(service)} occupies their port {_HTTPS}"
-            mend = 'remove that Service, or set address.service.type to "NodePort"'
-            return Finding(_WHAT, True, found, mend, warning=True)
+            advice = 'remove that Service, or set address.service.type to "NodePort"'
+            return Finding(_WHAT, True, found, advice, warning=True)
     if balanced:
         return Finding(_WHAT, True, f"{_name(balanced[0])} has the address {_addresses(balanced[0])[0]}")
     providers = {node["spec"].get("providerID", "").partition(":")[0] for node in nodes}
     if clouds := providers - _NO_CLOUDS:
         found = f"not tested: the nodes run on {', '.join(sorted(clouds))}, where a load balancer can cost money"
-        mend = "after the apply, check that the Service gateway has an external address"
-        return Finding(_WHAT, True, found, mend, warning=True)
+        advice = "after the apply, check that the Service gateway has an external address"
+        return Finding(_WHAT, True, found, advice, warning=True)
     return None
 
 

@@ -71,15 +71,15 @@ def judge_policies(unlimited: Results, limited: Results) -> Finding:
     ignored = [name for name, pod in (("ingress", unlimited), ("egress", limited)) if pod["blocked"] != "yes"]
     if ignored:
         found = f"not enforced for {' and '.join(ignored)}, so the cluster can't isolate the code of trainings"
-        mend = "enable NetworkPolicy in the network plugin, or install one that enforces it, such as Calico or Cilium"
-        return Finding(what, False, found, mend)
+        advice = "enable NetworkPolicy in the network plugin, or install one that enforces it, such as Calico or Cilium"
+        return Finding(what, False, found, advice)
     return Finding(what, True, "enforced for ingress and egress")
 
 
 def judge_dns(unlimited: Results, limited: Results, resolver: str) -> Finding:
     if unlimited["dns"] != "yes":
-        mend = "check the cluster's DNS, and that its domain is cluster.local"
-        return Finding("DNS", False, f"{resolver} does not resolve {_API_NAME}", mend)
+        advice = "check the cluster's DNS, and that its domain is cluster.local"
+        return Finding("DNS", False, f"{resolver} does not resolve {_API_NAME}", advice)
     if limited["dns"] != "yes":
         found = f"{resolver} does not answer a pod whose policy allows port 53"
         return Finding("DNS", False, found, "allow this resolver for all pods, with a policy of the network plugin")

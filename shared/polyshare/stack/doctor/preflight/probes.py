@@ -42,8 +42,8 @@ class Probes:
             self._make_namespace()
             self.api.create(resource, body)
         except PolyshareError as error:
-            mend = "use an account that can create a namespace, and objects in it"
-            raise ProbeFailed(error.message, mend) from error
+            advice = "use an account that can create a namespace, and objects in it"
+            raise ProbeFailed(error.message, advice) from error
 
     def start(self, name: str, script: str, environ: Mapping[str, object] = {}, claim: str = "") -> None:
         """Start a pod with the label `probe: NAME`. The claim's volume is at /data."""

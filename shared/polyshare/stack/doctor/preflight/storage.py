@@ -25,8 +25,8 @@ def check_storage(cluster: KubernetesApi, probes: Probes, variables: Variables) 
     zones = {node["metadata"].get("labels", {}).get(_ZONE) for node in cluster.list(NODES)} - {None}
     chosen = choose_class(cluster.list(_CLASSES), len(zones))
     if chosen is None:
-        mend = "install a storage driver, and create a StorageClass for it"
-        yield Finding("storage class", False, "the cluster has none", mend)
+        advice = "install a storage driver, and create a StorageClass for it"
+        yield Finding("storage class", False, "the cluster has none", advice)
         return
     name = chosen["metadata"]["name"]
     assign(variables, "storage.class", name)
@@ -61,8 +61,8 @@ def judge_class(chosen: Object, zones: int) -> Finding:
 def judge_volume(results: Mapping[str, str]) -> Finding:
     if results["writable"] != "yes":
         found = "binds, but ignores fsGroup, so it needs chown_volumes"
-        mend = "the gateway can't keep a certificate on such a volume: create the TLS Secret in address.certificate"
-        return Finding("volume", True, found, mend, warning=True)
+        advice = "the gateway can't keep a certificate on such a volume: create the TLS Secret in address.certificate"
+        return Finding("volume", True, found, advice, warning=True)
     if results["group"] != str(USER):
         return Finding("volume", True, "binds; it ignores fsGroup, but every user can write to it")
     return Finding("volume", True, "binds, and applies fsGroup")
@@ -80,8 +80,8 @@ def _try_volume(probes: Probes, storage_class: str, variables: Variables) -> Fin
         if claim.get("status", {}).get("phase") == "Bound":
             raise
         found = f"a claim of 1 GiB does not bind: {probes.last_event('data')}"
-        mend = f"check the driver of the class {storage_class}, and that a node has room"
-        return Finding("volume", False, found, mend)
+        advice = f"check the driver of the class {storage_class}, and that a node has room"
+        return Finding("volume", False, found, advice)
     if results["writable"] != "yes":
         assign(variables, "chown_volumes", True)
         assign(variables, "address.certificate", "gateway-tls")

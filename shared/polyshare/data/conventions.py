@@ -1,4 +1,4 @@
-"""What the cells of a table show about its decimal marks and its order of day and month, while it is read in parts."""
+"""The decimal mark and the order of day and month in each column, for a table that is read in parts."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from polyshare.data.report import Unreadable
 
 
 @dataclass
-class Habits:
-    """Later parts are read with what earlier parts showed, and must not contradict how those were read.
+class Conventions:
+    """Later parts follow the conventions of earlier parts, and must not contradict them.
 
     A *reading* is a decimal mark or an order such as dmy. All dicts are by column.
     """

@@ -78,7 +78,7 @@ def test_both_ways_agree(name, count, tmp_path):
     inputs, rules = MODELS[name]
     model, chance = Predictor(echo_model(tmp_path / "m", **inputs), rules), random.Random(count)
     requests = [rows_of(chance, model.columns) for _ in range(count)]
-    clear = [rows for rows in requests if model._clear_rows.convert(rows)]
+    clear = [rows for rows in requests if model._fast_path.convert(rows)]
     assert count / 5 < len(clear) < count
     for rows in clear:
         assert outcome(model, rows) == outcome(model, tuple(rows)), rows  # a tuple always becomes a table

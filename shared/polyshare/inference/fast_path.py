@@ -1,7 +1,7 @@
-"""A short way from a few rows of plain values to a model's inputs, for requests that can't wait for a table.
+"""The fast path for small requests: converts a few rows to a model's inputs without building an Arrow table.
 
 It takes only cells that have one meaning and cause no notice. It leaves all other rows to polyshare.data, and a
-property test holds both ways to the same answers.
+property test checks that both paths give the same answers.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ Rows = Sequence[dict[str, Any]]
 Features = tuple[Sequence[int], Sequence[float]]  # positions in X and their values; the others are 0
 
 
-class _Unclear(Exception):
+class _NeedsReader(Exception):
     """A cell needs the reader of tables."""
 
 
@@ -49,7 +49,7 @@ class _Plan:
     notices: list[str]
 
 
-class ClearRows:
+class FastPath:
     """Converts the rows of one model."""
 
     def __init__(self, reader: Reader, inputs: Sequence[Tensor]) -> None:
@@ -57,7 +57,7 @@ class ClearRows:
         self._plan = functools.lru_cache(_PLANS)(self._make_plan)
 
     def convert(self, data: object) -> tuple[dict[str, np.ndarray], list[str]] | None:
-        """The inputs and the notices for a row or a list of rows; None if anything about them is unclear."""
+        """The inputs and the notices for a row or a list of rows; None if they need the reader of tables."""
         rows = [data] if type(data) is dict else data
         if type(rows) is not list or not 0 < len(rows) <= MAX_ROWS or type(rows[0]) is not dict:
             return None
@@ -69,7 +69,7 @@ class ClearRows:
                 for row in rows:
                     _check_unused(row[name])
             return {name: make(rows) for name, make in plan.makers.items()}, plan.notices
-        except _Unclear:
+        except _NeedsReader:
             return None
 
     def _make_plan(self, names: tuple[Any, ...]) -> _Plan | None:
@@ -82,7 +82,7 @@ class ClearRows:
             if sources is None:
                 return None
             makers = {one.name: self._maker(one, own) for one, own in zip(self._inputs, sources, strict=True)}
-        except (Refused, _Unclear):
+        except (Refused, _NeedsReader):
             return None
         return _Plan(makers, set(names).difference(*sources), reader.report.text())
 
@@ -91,10 +91,10 @@ class ClearRows:
         features = self._reader.encoding
         options = {name: self._reader.options.for_column(name) for name in set(columns)}
         if wanted.width != len(columns) or not wanted.shape:
-            raise _Unclear
+            raise _NeedsReader
         if features:
             if not wanted.dtype.startswith("float"):
-                raise _Unclear
+                raise _NeedsReader
             encoders = []
             for positions in encoding.places_of(features).values():
                 name, own = columns[positions[0]], [features[at] for at in positions]
@@ -147,14 +147,14 @@ def _number(dtype: str, options: Options, most: float = math.inf) -> Callable[[A
     elif dtype.startswith(("int", "uint")):
         kinds, low, high = (int,), np.iinfo(dtype).min, np.iinfo(dtype).max
     else:
-        raise _Unclear
+        raise _NeedsReader
     most = min(most, EXACT_FLOATS - 1)
     low, high = max(low, -most), min(high, most)
     codes = set(words.missing_numbers(options))
 
     def read(cell: Any) -> Any:
         if type(cell) not in kinds or not low <= cell <= high or cell in codes:
-            raise _Unclear
+            raise _NeedsReader
         return cell
 
     return read
@@ -168,7 +168,7 @@ def _category(features: encoding.Encoding, places: list[int]) -> Callable[[Any],
         if type(cell) is bool or (type(cell) is int and abs(cell) < EXACT_FLOATS):
             cell = str(cell)
         if type(cell) is not str or cell not in known:
-            raise _Unclear
+            raise _NeedsReader
         return known[cell]
 
     return encode
@@ -179,10 +179,10 @@ def _words(features: encoding.Encoding, places: list[int]) -> Callable[[Any], Fe
 
     def encode(cell: Any) -> Features:
         if type(cell) is not str or not cell.isascii():
-            raise _Unclear
+            raise _NeedsReader
         counts = Counter(known[word] for word in _WORD.findall(cell.lower()) if word in known)
         if not counts:
-            raise _Unclear
+            raise _NeedsReader
         used = sorted(counts)
         weights = (1 + np.log([counts[at] for at in used])) * [features[at]["idf"] for at in used]
         length = np.sqrt(np.cumsum(weights**2)[-1])  # `sum` adds in another order than the reader does
@@ -193,7 +193,7 @@ def _words(features: encoding.Encoding, places: list[int]) -> Callable[[Any], Fe
 
 def _date(features: encoding.Encoding, places: list[int], options: Options) -> Callable[[Any], Features]:
     if features[0].get("time") == "hour":  # a column of times without dates
-        raise _Unclear
+        raise _NeedsReader
     missing = words.missing_values(options)
     timed = [at for at, one in enumerate(features) if one.get("time") in ("days", "hour")]
     daily = [at for at in range(len(features)) if at not in timed]
@@ -212,7 +212,7 @@ def _date(features: encoding.Encoding, places: list[int], options: Options) -> C
         day = float(moment.toordinal() - _EPOCH)
         days = day + hours / times.HOURS
         if cell[:10] in missing or days >= day + 1 or (uses_hours and days == day):
-            raise _Unclear
+            raise _NeedsReader
         return positions, of_day(day) + values_of(timed, days)
 
     return encode
@@ -220,11 +220,11 @@ def _date(features: encoding.Encoding, places: list[int], options: Options) -> C
 
 def _moment(cell: Any) -> datetime.datetime:
     if type(cell) is not str or not _ISO.fullmatch(cell):
-        raise _Unclear
+        raise _NeedsReader
     try:
         return datetime.datetime.fromisoformat(cell)
     except ValueError:
-        raise _Unclear from None
+        raise _NeedsReader from None
 
 
 def _date_text(cell: Any) -> str:
@@ -236,7 +236,7 @@ def _text(options: Options) -> Callable[[Any], str]:
 
     def read(cell: Any) -> str:
         if type(cell) is not str or cell in missing or not _is_unicode(cell):
-            raise _Unclear
+            raise _NeedsReader
         return cell
 
     return read
@@ -247,7 +247,7 @@ def _check_unused(cell: Any) -> None:
     if kind is str and _is_unicode(cell):
         return
     if cell is not None and kind not in (float, bool) and not (kind is int and abs(cell) < 2**64):
-        raise _Unclear
+        raise _NeedsReader
 
 
 def _is_unicode(text: str) -> bool:

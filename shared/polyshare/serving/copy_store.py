@@ -45,24 +45,24 @@ class _List(msgspec.Struct):
     copies: list[Kept]
 
 
-class Shelf:
+class CopyStore:
     """The copies of what `following` describes. Only the list decides, and it changes in one atomic step.
 
-    The folder belongs to one shelf at a time. Raises Conflict if another one has it.
+    The folder belongs to one store at a time. Raises Conflict if another one has it.
     """
 
     def __init__(self, folder: Path, following: str) -> None:
         self._folder, self._following = folder, following
         folder.mkdir(parents=True, exist_ok=True)
-        self._lock = filelock.FileLock(folder / "lock", thread_local=False)  # is released with the shelf
+        self._lock = filelock.FileLock(folder / "lock", thread_local=False)  # is released with the store
         try:
             self._lock.acquire(blocking=False)
         except filelock.Timeout as error:
             raise Conflict(f"another process keeps its copies in {folder}: end it, or choose another place") from error
 
     @classmethod
-    def below(cls, parent: Path, following: str) -> Shelf:
-        """The first free shelf for this subject, in a subfolder of its own."""
+    def below(cls, parent: Path, following: str) -> CopyStore:
+        """The first free store for this subject, in a subfolder of its own."""
         name = hashlib.sha256(following.encode()).hexdigest()[:16]
         numbers = itertools.count(1)
         while True:
