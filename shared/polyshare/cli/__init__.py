@@ -1,6 +1,6 @@
 """The command line. Exit codes: 0 done or verified, 1 mismatch or failed, 2 can't decide or unavailable, 64 usage.
 
-A command's module is imported when the command is called, which keeps the start fast. Shell completion imports all of
+`table` imports a command's module when it is called, which keeps the start fast. Shell completion imports all of
 them, also on Windows and without extras. So the commands import the server's side, and other large packages, only when
 they run.
 """
