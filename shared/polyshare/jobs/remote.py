@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import httpx
 import msgspec
 
-from polyshare.api import JobDocument
+from polyshare.api import CompleteJob, JobDocument
 from polyshare.domain import decoding
 from polyshare.domain.job import Job
 from polyshare.errors import Conflict, Invalid, Mismatch, Unavailable
@@ -86,9 +86,9 @@ class Remote:
         """Pass uploaded checkpoints on to the next attempt."""
         self._post("checkpoints", {"attempt": self._job.attempt, "files": list(files)})
 
-    def complete(self, completion: Mapping[str, Any]) -> None:
+    def complete(self, completion: CompleteJob) -> None:
         """Report the outcome. Can be repeated."""
-        self._post("complete", {"attempt": self._job.attempt, **completion}, patience=_COMPLETE_PATIENCE)
+        self._post("complete", msgspec.to_builtins(completion), patience=_COMPLETE_PATIENCE)
 
     def read(self, signed: Signed, start: int, length: int, size: int, what: str) -> bytes:
         """Read bytes of an object. Raises Conflict if it changed or was deleted, Unavailable if the URL fails."""

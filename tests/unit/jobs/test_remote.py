@@ -8,6 +8,7 @@ from collections.abc import Callable
 import httpx
 import pytest
 
+from polyshare.api import CompleteJob
 from polyshare.domain.job import Job
 from polyshare.jobs import remote
 
@@ -30,7 +31,7 @@ def client(answers: list[httpx.Response | None]) -> httpx.Client:
     [
         lambda job, client: job.retry(lambda: client.get("http://localhost")),
         lambda job, _: job.start(),
-        lambda job, _: job.complete({}),
+        lambda job, _: job.complete(CompleteJob(attempt=1, outcome="failed")),
     ],
 )
 def test_request_that_outlasts_the_patience_is_repeated(

@@ -1,0 +1,243 @@
+"""The state of an attempt at a job, and the steps that all actions share."""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Literal
+
+from polyshare.api import CompleteJob, File, JobDocument
+from polyshare.domain import decoding
+from polyshare.domain.assets import Action
+from polyshare.domain.job import Job
+from polyshare.domain.manifest import Entry, Manifest
+from polyshare.domain.saved import RESUMED
+from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
+from polyshare.jobs import contract, files, outputs, results, saved, sizing
+from polyshare.jobs.record import Record
+from polyshare.jobs.remote import Fenced, Remote
+from polyshare.jobs.reporter import Reporter
+from polyshare.jobs.steps.place import Place, log_path
+from polyshare.sandbox import environment, gpus
+from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
+
+_ENTRY_FIELDS = ("path", "size", "digest", "parts")
+_LONGEST_REASON = 4000  # characters that complete_job accepts
+
+
+class Stopped(PolyshareError):
+    """The job can't run; the message is the reason."""
+
+
+class Attempt:
+    """One attempt at a job. Its steps raise PolyshareError with the reason of a failure, and fill in `record`."""
+
+    def __init__(
+        self,
+        job: Job,
+        document: JobDocument,
+        remote: Remote,
+        place: Place,
+        reporter: Reporter,
+        cancelled: Callable[[], bool],
+    ) -> None:
+        self.job = job
+        self.document = document
+        self.remote = remote
+        self.place = place
+        self.reporter = reporter
+        self.limits = sizing.limits_of(document, place.capacity, len(place.cores) or 1)
+        self.layout = contract.Layout(place.work, place.checkpoints if job.action == Action.TRAIN else None)
+        self.log = log_path(place.work)
+        self.log.parent.mkdir(exist_ok=True)
+        self.record = self._new_record()
+        self._cancelled = cancelled
+        self._probed: Sandbox | None = None
+        self._waits = False
+
+    def is_stopped(self) -> bool:
+        """Whether the runner has cancelled this attempt, or complete_job has fenced it."""
+        return self._cancelled() or self.reporter.fenced.is_set()
+
+    def prepare(self) -> Prepared:
+        """Probe the sandbox, and prepare the job's own environment."""
+        self.reporter.stage("preparing")
+        self.sandbox(self.record.environment)
+        prepared = self.prepare_environment(self.record.environment)
+        self.record.wheels = prepared.wheels
+        return prepared
+
+    def sandbox(self, reference: str) -> Sandbox:
+        """The job's sandbox, which is probed once. On an overloaded machine, the job waits."""
+        if self._probed is None:
+            try:
+                self._probed = self.place.sandbox(reference)
+                self.record.sandbox, self.record.gaps = self._probed.name, self._probed.gaps
+            except Overloaded as error:
+                self._report_waiting(error)
+                raise
+            except Unavailable as error:
+                raise Stopped(error.message) from error  # a retry on this machine would fail too
+        return self._probed
+
+    def prepare_environment(self, reference: str) -> Prepared:
+        """Prepare an environment. If it is unavailable, the job waits."""
+        try:
+            return self.place.prepare(reference, self.place.cache, self.reporter.say)
+        except Unavailable as error:
+            self._report_waiting(error)
+            raise
+
+    def fetch_inputs(self) -> list[str]:
+        """Download and verify the inputs. Returns the names of the channels that have files."""
+        self.reporter.stage("fetching")
+        channels: list[str] = []
+        unpacked: list[tuple[str, Entry, Path]] = []
+        with self.waiting_for_room():
+            for channel in self.document.channels:
+                if channel == RESUMED:
+                    continue
+                entries = self.entries_of(channel)
+                manifest = Manifest.of(entries)
+                if manifest.is_packed:
+                    roles = self.document.inputs.keys()
+                    channels += files.fetch_packed(self.remote, channel, roles, manifest, self.layout)
+                elif entries:
+                    channels.append(channel)
+                    unpacked += [(channel, entry, self.layout.channel(channel) / entry.path) for entry in entries]
+            files.fetch(self.remote, unpacked)
+            results.note_shadowed(self.layout, self.document.shadowed)
+        return channels
+
+    def entries_of(self, channel: str) -> list[Entry]:
+        """The files of an input channel; none if the job lacks the channel."""
+        items = self.document.channels.get(channel, ())
+        return [Entry.from_json({key: item.get(key) for key in _ENTRY_FIELDS}) for item in items]
+
+    @contextmanager
+    def waiting_for_room(self) -> Iterator[None]:
+        """If a download fills the disk, the job waits."""
+        try:
+            yield
+        except OSError as error:
+            if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+                raise
+            self.reporter.say("waiting: the runner's disk is too full for the inputs\n")
+            raise Unavailable("the runner's disk is too full for the inputs: make room") from error
+
+    def execute(self, sandbox: Sandbox, run: Run, ended: Callable[[], bool] = never) -> Finished:
+        """Run a program in the sandbox. `ended` ends the run, but not the attempt. Raises Fenced."""
+        finished = sandbox.run(run, cancelled=lambda: self.is_stopped() or ended(), on_log=self._report_log)
+        was_cancelled = finished.status == "cancelled"
+        if was_cancelled and not ended():
+            raise Fenced("the job was cancelled")
+        if not was_cancelled or self.job.action == Action.TRAIN:  # a translation ends runs that it no longer needs
+            self.record.finished = finished
+        return finished
+
+    def with_advice(self, finished: Finished) -> Finished:
+        """If a run exceeded a limit, add to its reason how to raise that limit."""
+        return sizing.with_advice(finished, self.document, self.limits)
+
+    def publish(self, folder: Path, missing: str, inside: str = outputs.UNMOUNTED) -> list[Entry]:
+        """Publish a whole folder. Raises Invalid if that is not possible, or with `missing` if it has no file."""
+        found = outputs.survey(folder, inside, most_bytes=self.limits.disk_bytes)
+        if found.is_too_large:
+            raise Invalid(f"{found.problems[-1]}. {sizing.advice('disk', self.document, self.limits)}")
+        entries = self._upload(folder, found.whole(missing))
+        self._warn(saved.warnings(found))
+        return entries
+
+    def publish_log(self) -> list[Entry]:
+        return self.publish(self.log.parent, "there is no log")
+
+    def publish_saved(self, prefixes: Iterable[str]) -> list[Entry]:
+        """Publish what can be published of a training's folders, for its report."""
+        entries = []
+        for folder, found in saved.find(self.layout, prefixes, self.limits.disk_bytes):
+            self._warn(saved.warnings(found))
+            try:
+                entries += self._upload(folder, found.files)
+            except (Invalid, Mismatch) as error:
+                self._warn([f"not kept: {error.message}"])
+        self.record.checkpoints = saved.checkpoints_root(entries)
+        return entries
+
+    def success(
+        self,
+        outcome: Literal["ingested", "trained", "translated", "evaluated"],
+        entries: list[Entry],
+        metadata: Mapping[str, object] = {},
+        report: Sequence[Entry] = (),
+    ) -> CompleteJob:
+        """The completion of a job whose result consists of `entries`."""
+        return CompleteJob(
+            attempt=self.job.attempt,
+            outcome=outcome,
+            files=_files(entries),
+            report=_files(report),
+            metadata=dict(metadata),
+            run=self.record.statement(entries),
+        )
+
+    def failure(self, reason: str, report: Sequence[Entry] = (), metadata: Mapping[str, object] = {}) -> CompleteJob:
+        """The completion of a job that failed."""
+        return CompleteJob(
+            attempt=self.job.attempt,
+            outcome="failed",
+            reason=reason[:_LONGEST_REASON],
+            report=_files(report),
+            metadata=dict(metadata),
+            run=self.record.statement([]),
+        )
+
+    def abort(self, reason: str) -> CompleteJob:
+        """The completion of a job that can't go on. It keeps what a training has saved on this machine."""
+        return self.failure(reason, self.publish_saved(saved.EVERYTHING))
+
+    def _new_record(self) -> Record:
+        machine = environment.machine_class(self.limits.cpus)
+        if self.place.gpus and (found := gpus.models()):
+            machine |= {"accelerator": found[0], "driver": found[1]}
+        return Record(
+            self.job.id,
+            self.job.attempt,
+            self.job.action,
+            self.place.builder,
+            asset=self.document.asset,
+            environment=self.document.environment or "",
+            program=self.document.program or "",
+            parameters=dict(self.document.parameters),
+            limits=self.limits,
+            inputs=dict(self.document.inputs),
+            machine=machine,
+            log=self.log,
+        )
+
+    def _report_waiting(self, error: Unavailable) -> None:
+        self.reporter.stage("waiting")
+        self.reporter.say(f"waiting: {error.message}\n")
+
+    def _report_log(self, tail: str) -> None:
+        """On a cluster, each run of a translation or an evaluation can wait for a node. The log then is the reason."""
+        waits = self.job.action != Action.TRAIN and tail.startswith("waiting: ")
+        if waits != self._waits:
+            self._waits = waits
+            self.reporter.stage("waiting" if waits else "running")
+        self.reporter.say(tail)
+
+    def _upload(self, folder: Path, found: list[outputs.Output]) -> list[Entry]:
+        entries = list(outputs.manifest(folder, found).entries)
+        if self.is_stopped():
+            raise Fenced("the job was cancelled")
+        files.publish(self.remote, folder, found, entries)
+        return entries
+
+    def _warn(self, warnings: Iterable[str]) -> None:
+        self.record.warnings = tuple(dict.fromkeys([*self.record.warnings, *warnings]))
+
+
+def _files(entries: Iterable[Entry]) -> list[File]:
+    return decoding.convert([entry.to_json() for entry in entries], list[File])

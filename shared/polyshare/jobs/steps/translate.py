@@ -1,0 +1,110 @@
+"""The steps of a translation."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from polyshare.api import CompleteJob
+from polyshare.domain.manifest import Entry
+from polyshare.errors import Invalid
+from polyshare.jobs import contract, packages, sizing
+from polyshare.jobs.steps.attempt import Attempt
+from polyshare.jobs.steps.place import TRANSLATION_RUNS
+from polyshare.sandbox.run import Finished, Prepared, Run, Wheel, never
+from polyshare.translation import isolated_find, pipeline
+
+
+def perform(attempt: Attempt) -> CompleteJob:
+    """Translate a model to ONNX, and publish the translation or the report of its failure."""
+    chosen = attempt.document.translate or {}
+    options = pipeline.Options.from_json({name: value for name, value in chosen.items() if value is not None})
+    sizing.check_translation(attempt.document, attempt.place.capacity, attempt.limits)
+    runs = _Runs(attempt, options.file)
+    attempt.layout.make()
+    channels = attempt.fetch_inputs()
+    if "model" not in channels:
+        raise Invalid("a translation needs a model")
+
+    attempt.reporter.stage("running")
+    work = attempt.place.work / "translation"
+    work.mkdir()
+    try:
+        translated = pipeline.translate(
+            runs.execute,
+            work=work,
+            model=attempt.layout.channel("model"),
+            data=_registered_data(attempt.layout),
+            options=options,
+            prepare=runs.prepare,
+            limits=attempt.limits,
+            concurrent=attempt.place.concurrent,
+        )
+    except pipeline.TranslationFailed as error:
+        report = _publish_report(attempt, work, error)
+        return attempt.failure(error.message, report)
+    finally:
+        attempt.record.wheels = runs.wheels()
+
+    attempt.reporter.stage("publishing")
+    entries = attempt.publish(translated.model.parent, "the translation has no files")
+    return attempt.success("translated", entries, translated.metadata)
+
+
+class _Runs:
+    """Prepares and executes the runs of a translation, in the environments that its request pins."""
+
+    def __init__(self, attempt: Attempt, model_file: str | None) -> None:
+        self._attempt = attempt
+        self._model_file = model_file
+        self._sandbox = attempt.sandbox("uv:")
+        self._translator = attempt.record.environment
+        self._wheels: dict[str, Wheel] = {}
+
+    def prepare(self, reference: str) -> Prepared:
+        pinned = self._pinned(reference)
+        prepared = self._attempt.prepare_environment(pinned)
+        used = packages.installed(prepared, self._attempt.layout) if pinned == self._translator else prepared.wheels
+        self._wheels.update({f"{wheel.name}=={wheel.version}": wheel for wheel in used})
+        return prepared
+
+    def execute(self, run: Run, ended: Callable[[], bool] = never) -> Finished:
+        if run.environment.reference == self._translator:  # never the gate, which judges the others
+            run = contract.with_packages(run, self._attempt.layout)
+        run = replace(run, cores=self._attempt.place.cores_for(TRANSLATION_RUNS))
+        finished = self._attempt.execute(self._sandbox, run, ended)
+        return self._attempt.with_advice(finished)
+
+    def wheels(self) -> tuple[Wheel, ...]:
+        """The wheels of all environments that were prepared."""
+        return tuple(self._wheels[name] for name in sorted(self._wheels))
+
+    def _pinned(self, reference: str) -> str:
+        """An environment with its digest. Raises TranslationFailed if the request pins another translator."""
+        for pinned in (self._translator, self._attempt.document.gate or ""):
+            if pinned.startswith(reference + "@"):
+                return pinned
+        framework = isolated_find.find(self._attempt.layout.channel("model"), self._model_file).framework
+        raise pipeline.TranslationFailed(
+            f"the files are a {framework} model, but the metadata has another framework: "
+            f"register the model with framework={framework}"
+        )
+
+
+def _registered_data(layout: contract.Layout) -> Path | None:
+    """The folder of the rows on which the model and its translation are compared."""
+    folders = map(layout.channel, ("test", "train"))
+    return next(filter(Path.is_dir, folders), None)
+
+
+def _publish_report(attempt: Attempt, work: Path, error: pipeline.TranslationFailed) -> list[Entry]:
+    """Publish the logs of a failed translation, and its certificate if there is one."""
+    folder = work / "report"
+    folder.mkdir()
+    kept = list(work.glob("*.log"))
+    if error.report:
+        kept.append(error.report)
+    for path in kept:
+        path.rename(folder / path.name)
+    return attempt.publish(folder, "there is no report") if kept else []
