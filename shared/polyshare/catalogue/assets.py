@@ -17,6 +17,15 @@ import sqlalchemy as sa
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain import decoding
 from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility, reference_of
+from polyshare.domain.job_request import (
+    EVALUATION_SCHEMA,
+    TRAINING_SCHEMA,
+    EvaluationRequest,
+    JobRequest,
+    TrainingRequest,
+    read_request,
+)
+from polyshare.domain.metadata import Scalar
 
 _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.UPLOADING: (),
@@ -76,7 +85,7 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
     metadata: dict[str, Any] | None = None
     record: bytes | None = None
     address: str | None = None
-    request: dict[str, Any] | None = None
+    request: dict[str, object] | None = None  # as stored: a job's request, a reservation, or the mark of an erasure
     outcome: int | None = None
     reason: str | None = None
     result_salt: bytes | None = None
@@ -108,6 +117,29 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
             return True
         awaits_result = self.request is not None and self.erased is None  # an erased result can't be written again
         return self.anchored is not None and (not awaits_result or self.result_anchored is not None)
+
+    @property
+    def job_request(self) -> JobRequest | None:
+        """None for an asset without a job, for a reservation, and after the asset is erased."""
+        return read_request(self.request)
+
+    @property
+    def training_request(self) -> TrainingRequest | None:
+        """Like `job_request`, but only of a model that is trained here."""
+        request = self.job_request
+        return request if request is not None and request["schema"] == TRAINING_SCHEMA else None
+
+    @property
+    def evaluation_request(self) -> EvaluationRequest | None:
+        """Like `job_request`, but only of an evaluation."""
+        request = self.job_request
+        return request if request is not None and request["schema"] == EVALUATION_SCHEMA else None
+
+    @property
+    def parameters(self) -> Mapping[str, Scalar]:
+        """The parameters of its training or evaluation. Other assets have none."""
+        request = self.training_request or self.evaluation_request
+        return request["parameters"] if request else {}
 
     @property
     def sealed(self) -> Sealed:

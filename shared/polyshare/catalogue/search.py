@@ -89,7 +89,7 @@ def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]
     values = {(row.asset, row.name): row.text if row.number is None else row.number for row in rows}
     answer: dict[str, dict[str, Found]] = {asset.id: {} for asset in page}
     for asset in page:
-        parameters = (asset.request or {}).get("parameters", {})
+        parameters = asset.parameters
         for name in names:
             if stored := next((one for one in _ranks(name) if (asset.id, one) in values), None):
                 answer[asset.id][name] = Found(values[asset.id, stored], stored == _VALIDATION + name)

@@ -17,6 +17,7 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action, Kind
 from polyshare.domain.hashing import Digest
+from polyshare.domain.job_request import inputs_of, read_request, request_root
 from polyshare.domain.manifest import Entry, Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS, FORMER_TIME
@@ -26,7 +27,6 @@ from polyshare.ledger.record import MOST_ATTESTATIONS, Record, asset_address, tr
 from polyshare.operations import journal
 from polyshare.operations.documents import PERMANENT, files_document
 from polyshare.operations.governance import attestations, conformance
-from polyshare.operations.jobs.requests import inputs_of
 from polyshare.sandbox.environment import digest_of, resolve
 from polyshare.translation.translators import GATE
 from polyshare.upgrade.check import checked_files
@@ -74,7 +74,7 @@ class Converter:
         root, request, job = _root(files, "content"), None, None
         if asset.request is not None:
             request = self._request(asset, links, files)
-            root = sha256(rfc8785.dumps(request)).digest()
+            root = request_root(request)
             fields["environment"] = request["environment"]
             record = replace(record, environment=digest_of(request["environment"]))
             action = Action.TRAIN if asset.kind == Kind.MODEL else Action.TRANSLATE
@@ -90,7 +90,7 @@ class Converter:
         }
 
     def _request(self, asset: Asset, links: list[Row], files: list[Row]) -> Row:
-        request = dict(asset.request or {})
+        request: Row = dict(asset.request or {})
         request["inputs"] = {link["role"]: self._commitments[link["parent"]].hex() for link in links}
         request["source"] = _root(files, "source").hex() if request["source"] else None
         if asset.outcome is None:
@@ -131,7 +131,7 @@ def _result(result: JobResult, request: Row, files: list[Row]) -> Row:
     if "predicate" in run:  # format 1 listed each input file, also for callers who can't read the input
         build = run["predicate"]["buildDefinition"]
         others = [one for one in build["resolvedDependencies"] if one["name"].startswith(("uv:", "oci:"))]
-        build["resolvedDependencies"] = dependencies_on(inputs_of(request)) + others
+        build["resolvedDependencies"] = dependencies_on(inputs_of(read_request(request))) + others
     digests = {file["path"]: file["digest"].removeprefix("sha256:") for file in files if file["part"] == "result"}
     for output in run.get("subject", ()):
         if output["name"] in digests:

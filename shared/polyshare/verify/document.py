@@ -13,6 +13,7 @@ import msgspec
 from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof
 from polyshare.domain.assets import reference_of
 from polyshare.domain.hashing import Digest
+from polyshare.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
 from polyshare.domain.listing import Contents, Listed, Listing
 from polyshare.domain.manifest import LIST, Entry, Manifest
 from polyshare.domain.metadata import DATA_REPORT, Metadata
@@ -192,15 +193,20 @@ def scored_on(document: AssetDocument) -> str:
     return "; ".join(found)
 
 
+def job_request_of(document: AssetDocument) -> JobRequest | None:
+    """The request of the job that made an asset, if there is one."""
+    return read_request(document.request.request) if document.request else None
+
+
 def training_of(document: AssetDocument) -> dict[str, Any]:
     """The fields of api.RegisterModel that repeat a model's training, except its source. Raises Invalid.
 
     `inputs` has the dataset too, and None for an input that the document's reader can't read. A model that it resumed
     from is no such input: the repeated training starts at the beginning.
     """
-    if document.kind != "model" or document.request is None:
+    request = job_request_of(document)
+    if request is None or request["schema"] != TRAINING_SCHEMA:
         raise Invalid(f"{document.id} was not trained here: only the training of such a model can be repeated")
-    request = document.request.request
     relatives = {relative.address: relative for relative in document.lineage}
     own = relatives[document.address]
     parents = (relatives[address].id if address in relatives else None for address in own.parents)

@@ -11,6 +11,7 @@ import rfc8785
 
 from polyshare.api import AssetDocument, RevokedDocument
 from polyshare.domain.assets import Kind
+from polyshare.domain.job_request import request_root
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
@@ -144,7 +145,7 @@ class Steps:
         if Metadata.from_json(document.metadata).root != record.metadata_root:
             self.add("record", Outcome.REFUTED, "the metadata does not match the record")
         elif document.request is not None:
-            root = sha256(rfc8785.dumps(document.request.request)).digest()
+            root = request_root(document.request.request)
             environment = str(document.request.request.get("environment", "")).rpartition(":")[2]
             if commitment(bytes.fromhex(document.request.salt), root) != record.commitment:
                 self.add("record", Outcome.REFUTED, "the job's request does not match the record")

@@ -26,7 +26,7 @@ from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
-from polyshare.verify.document import content_of
+from polyshare.verify.document import content_of, job_request_of
 from polyshare.verify.signature import training_root
 
 
@@ -84,7 +84,8 @@ def add_model(
     """See `Client.add_model`."""
     planned = plan(connection, training, code, details, progress)
     request, details, sources, earlier = planned.request, planned.details, planned.sources, planned.earlier
-    earlier_root = earlier.request.request["source"] if earlier and earlier.request else None
+    earlier_request = job_request_of(earlier) if earlier else None
+    earlier_root = earlier_request.get("source") if earlier_request else None
     if (requirements := planned.requirements) is not None:
         training_packages.add_packages(
             connection, request, requirements, progress, required=bool(code.requirements), signed=bool(details.sign)

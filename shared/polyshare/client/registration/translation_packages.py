@@ -18,6 +18,7 @@ from polyshare.errors import Invalid, PolyshareError
 from polyshare.jobs import requirements
 from polyshare.pickles import versions
 from polyshare.translation import excerpts, translators
+from polyshare.verify.document import job_request_of
 
 
 def of_file(
@@ -46,7 +47,8 @@ def of_pickle(connection: Connection, model: AssetDocument, file: str | None, pr
     """
     if model.kind not in (Kind.MODEL.label, Kind.IMPORTED_MODEL.label):
         return None
-    inputs = model.request.request["inputs"] if model.request else {}
+    request = job_request_of(model)
+    inputs = request["inputs"] if request else {}
     if PACKAGES in inputs and connection.profile.organisation in (None, model.organisation):
         return None  # the registry adds those of the training
     stated = Metadata.from_json((model.result or model).metadata).values().get("framework")

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, Repeated
 from polyshare.client.local.job import LocalJob, local_job
 from polyshare.domain.assets import Kind
 from polyshare.domain.channels import TRAINED
+from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, EvaluationRequest, TrainingRequest
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, evaluation, outputs
@@ -19,7 +20,7 @@ from polyshare.jobs.record import START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH
-from polyshare.verify.document import files_of
+from polyshare.verify.document import files_of, job_request_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -48,8 +49,8 @@ def reproduce(client: Client, ref: str | AssetDocument, cache: Path, say: Callab
     Raises Invalid if `ref` is neither a trained model nor an evaluation, Conflict if the job fails here.
     """
     document = client.checked_document(ref)
-    run = _RUNS.get(document.kind)
-    if run is None or document.request is None or document.result is None or not files_of(document):
+    request = job_request_of(document)
+    if request is None or request["schema"] == TRANSLATION_SCHEMA or document.result is None or not files_of(document):
         raise Invalid(f"{document.id} is not a trained model or a finished evaluation")
     build = document.result.run["predicate"]["buildDefinition"]["internalParameters"]
     limits = Limits.from_json(build["limits"])
@@ -57,7 +58,10 @@ def reproduce(client: Client, ref: str | AssetDocument, cache: Path, say: Callab
         raise Invalid(f"{document.id} was trained on a GPU: repeat it with polyshare model add --like {document.id}")
     with local_job(client) as job:
         start = _fetch(job, document)
-        run(job, document.request.request, limits, cache, say)
+        if request["schema"] == TRAINING_SCHEMA:
+            _train(job, request, limits, cache, say)
+        else:
+            _evaluate(job, request, limits, cache, say)
         found = outputs.survey(job.layout.model, contract.MODEL, most_bytes=limits.disk_bytes)
         if found.problems:
             raise Conflict(f"the training fails here: {found.problems[0]}")
@@ -103,7 +107,7 @@ def _fetch(job: LocalJob, document: AssetDocument) -> str:
     return start
 
 
-def _train(job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path, say: Callable[[str], None]) -> None:
+def _train(job: LocalJob, request: TrainingRequest, limits: Limits, cache: Path, say: Callable[[str], None]) -> None:
     """Run the training. Raises Conflict if it fails."""
     invocation = contract.Invocation(
         request.get("parameters") or {}, request.get("program"), request.get("contract", 1)
@@ -119,7 +123,7 @@ def _train(job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Pat
 
 
 def _evaluate(
-    job: LocalJob, request: Mapping[str, Any], limits: Limits, cache: Path, say: Callable[[str], None]
+    job: LocalJob, request: EvaluationRequest, limits: Limits, cache: Path, say: Callable[[str], None]
 ) -> None:
     """Run the evaluation. Raises Conflict if it fails."""
     prepared = prepare(request["environment"], cache, say)
@@ -129,6 +133,3 @@ def _evaluate(
     if finished.status != "done":
         raise Conflict(f"the evaluation fails here: {evaluation.failure_of(job.layout, finished).message}")
     evaluation.keep_result(job.layout)
-
-
-_RUNS = {"model": _train, "evaluation": _evaluate}  # by the kind of a document

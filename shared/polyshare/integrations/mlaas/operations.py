@@ -91,7 +91,8 @@ def train(ports: Ports, caller: Caller, model: str, parameters: dict[str, Any]) 
     """
     row = own(ports, caller, model, Kind.MODEL)
     if not is_reserved(row):
-        if (row.request or {}).get("parameters") != parameters:
+        training = row.training_request
+        if training is None or training["parameters"] != parameters:
             raise Conflict(f"{model} was started with other parameters: reserve another model for these")
         confirm(ports, model)
     else:
@@ -150,7 +151,7 @@ def describe(ports: Ports, caller: Caller, model: str) -> bodies.ModelDescriptio
         model_id=row.id,
         type=type_of(row),
         state=row.state,
-        params=(row.request or {}).get("parameters", {}),
+        params=dict(row.parameters),
         contract=row.address,
         anchored=row.anchored is not None,
         reason=row.reason,
@@ -169,7 +170,8 @@ def _registration(row: Asset, document: AssetDocument | None) -> dict[str, Any]:
     details = details_of(row) if is_reserved(row) else {}
     parents = document.lineage if document is not None else []
     dataset = next((parent.id for parent in parents if parent.kind == "dataset" and parent.id), None)
-    image = details.get("image") or (row.request or {}).get("environment")
+    request = row.job_request
+    image = request["environment"] if request else details.get("image")
     entries = _content(document) if document is not None else []
     hash = str(entries[0].digest) if len(entries) == 1 else details.get("hash")
     developer = row.fields.get("developer_id", row.owner)

@@ -223,7 +223,7 @@ def _evaluation(connection: sa.Connection, requirement: Requirement, model: Asse
         found = find_assets(connection, query.where(requested_by(requirement.rounded_for)))
     else:
         found = find_assets(connection, query)
-        found = [one for one in found if (one.request or {}).get("parameters") == requirement.parameters]
+        found = [evaluation for evaluation in found if evaluation.parameters == requirement.parameters]
     return next(filter(_is_usable, found), None)
 
 

@@ -126,7 +126,8 @@ def _for_partner(asset: Asset, inputs: _Inputs) -> Evaluation:
 
 
 def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
-    result, request = result_of(asset), asset.request or {}
+    result, request = result_of(asset), asset.evaluation_request
+    assert request is not None  # an erased evaluation is not shown
     warnings = str(result.get("warnings", "")).splitlines()
     overlap = asset.fields.get(OVERLAP)
     if seen_rows := result.get(SEEN_ROWS):

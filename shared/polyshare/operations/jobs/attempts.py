@@ -123,13 +123,18 @@ def _may_start(connection: sa.Connection, row: Job, asset: Asset) -> bool:
 
 
 def _most_seconds(ports: Ports, asset: Asset) -> float:
-    return float((asset.request or {}).get("limits", {}).get("wall_seconds", ports.settings.job_seconds or 3600))
+    return float(_chosen_limits(asset).get("wall_seconds", ports.settings.job_seconds or 3600))
+
+
+def _chosen_limits(asset: Asset) -> dict[str, float]:
+    request = asset.job_request
+    return request["limits"] if request else {}
 
 
 def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, str]:
     """What the job needs from its runner: see domain.job.Job."""
-    request = asset.request or {}
-    chosen, estimates = request.get("limits") or {}, job_limits.estimates(connection, asset.id)
+    training = asset.training_request
+    chosen, estimates = _chosen_limits(asset), job_limits.estimates(connection, asset.id)
     maxima = job_limits.maxima(ports.settings, row.action)
     limits = fit(chosen, estimates, maxima)
     useful = min(estimates["cpus"], maxima.get("cpus", estimates["cpus"])) if row.action is Action.TRAIN else 1
@@ -142,7 +147,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -
     needs = {
         "organisation": partner_of_evaluation(asset) or asset.organisation,
         "gpus": str(limits.gpus),
-        "gpu_type": request.get("gpu_type", ""),
+        "gpu_type": training.get("gpu_type", "") if training else "",
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),
     }
     if "cpus" in chosen:
@@ -159,7 +164,8 @@ def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:
     # Imported here because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.cuda import uses_cuda_13
 
-    if not uses_cuda_13((asset.request or {}).get("environment", "")):
+    request = asset.job_request
+    if request is None or not uses_cuda_13(request["environment"]):
         return False
     packages = sa.select(parents.c.parent).where(parents.c.asset == asset.id, parents.c.role == PACKAGES)
     own_torch = sa.select(files.c.path).where(files.c.asset.in_(packages), files.c.path.like("torch-%.whl"))

@@ -7,7 +7,6 @@ attempt invalidates the token of the previous one.
 from __future__ import annotations
 
 import hmac
-from collections.abc import Mapping
 from hashlib import sha256
 from operator import itemgetter
 from typing import Any
@@ -24,6 +23,7 @@ from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.channels import CODE, channel_files, shadowed
 from polyshare.domain.evaluation import OPTIONS
 from polyshare.domain.hashing import part_count
+from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, JobRequest, inputs_of
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
@@ -36,6 +36,8 @@ from polyshare.operations.rule import readable, standing
 from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
+
+_TRANSLATION_OPTIONS = "opset", "dtype", "example", "file", "max_loss"
 
 
 def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
@@ -58,7 +60,6 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
     resumed_from = next((parent.id for parent, role in inputs if role == RESUMED), "")
     if lost := _lost_checkpoints(ports, row, asset):
         channels[RESUMED], resumed_from = lost, LOST_ATTEMPT
-    request = asset.request or {}
     document = JobDocument(
         job=job,
         attempt=attempt,
@@ -66,26 +67,32 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         asset=asset.id,
         organisation=asset.organisation,
         deadline=row.deadline or 0.0,
-        environment=request.get("environment"),
-        program=request.get("program"),
-        contract=request.get("contract", 1),
-        parameters=request.get("parameters", {}),
-        limits=request.get("limits", {}),
         estimates=estimates,
         maxima=job_limits.maxima(ports.settings, row.action),
-        inputs=inputs_of(request),
         channels={name: [_item_json(ports, item) for item in items] for name, items in channels.items()},
         shadowed=left_out,
         resumed_from=resumed_from,
         traceparent=row.traceparent or "",
     )
-    if row.action is Action.TRANSLATE:
-        document.gate = document.verifier = request["gate"]
-        options = "opset", "dtype", "example", "file", "max_loss"
-        document.translate = {name: request[name] for name in options if name in request}
-    if row.action is Action.EVALUATE:
-        document.evaluate = {name: request[name] for name in ("parameters", *OPTIONS)}
+    if request := asset.job_request:  # an ingest has none
+        _add_request(document, request)
     return document
+
+
+def _add_request(document: JobDocument, request: JobRequest) -> None:
+    document.environment = request["environment"]
+    document.limits = request["limits"]
+    document.inputs = inputs_of(request)
+    if request["schema"] == TRAINING_SCHEMA:
+        document.parameters = request["parameters"]
+        document.program = request["program"]
+        document.contract = request.get("contract", 1)
+    elif request["schema"] == TRANSLATION_SCHEMA:
+        document.gate = document.verifier = request["gate"]
+        document.translate = {name: request.get(name) for name in _TRANSLATION_OPTIONS if name in request}
+    else:
+        document.parameters = request["parameters"]
+        document.evaluate = {name: request.get(name) for name in ("parameters", *OPTIONS)}
 
 
 def sign_inputs(ports: Ports, job: str, token: str, body: AskInputUrls) -> list[SignedUrl]:
@@ -160,17 +167,6 @@ def authenticate(connection: sa.Connection, ports: Ports, job: str, token: str) 
     if row.deadline is not None and row.deadline < ports.clock.now():
         raise Unauthenticated("the job's token has expired")
     return row
-
-
-def inputs_of(request: Mapping[str, Any]) -> dict[str, str]:
-    """A job's inputs for its run record: commitments on the ledger, and the content root of its source.
-
-    They reveal nothing about an asset to callers without read access.
-    """
-    inputs = dict(request.get("inputs", {}))
-    if request.get("source"):
-        inputs["source"] = request["source"]
-    return inputs
 
 
 def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: float) -> list[tuple[Asset, str]]:

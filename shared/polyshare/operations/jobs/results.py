@@ -21,6 +21,7 @@ from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import files, jobs, stages, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Action, State
+from polyshare.domain.job_request import inputs_of
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
@@ -33,7 +34,7 @@ from polyshare.operations.documents import files_document
 from polyshare.operations.inbox.history import is_replaced
 from polyshare.operations.inbox.withdrawals import follow_withdrawals
 from polyshare.operations.jobs import checkpoints
-from polyshare.operations.jobs.requests import authenticate, authorised, inputs_of, upload_of, uploads_of
+from polyshare.operations.jobs.requests import authenticate, authorised, upload_of, uploads_of
 from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.register import acknowledge, freeze, write_files
@@ -305,6 +306,6 @@ def _check_inputs(asset: Asset, run: Mapping[str, Any]) -> None:
         used = {item["name"]: item["digest"] for item in dependencies}
     except (KeyError, TypeError) as error:
         raise Invalid("the run record does not list its inputs in resolvedDependencies") from error
-    for wanted in dependencies_on(inputs_of(asset.request or {})):
+    for wanted in dependencies_on(inputs_of(asset.job_request)):
         if used.get(wanted["name"]) != wanted["digest"]:
             raise Invalid(f"the run record does not list input {wanted['name'][:200]!r} with its digest")

@@ -69,4 +69,5 @@ def _finished(ports: Ports, caller: Caller, reference: str) -> tuple[str, bool]:
         raise Unavailable(f"{reference} is {found.state}, and its files are not on the ledger yet: try again")
     if found.state == State.FAILED or not (found.result_anchored if asset.request else found.anchored):
         raise Conflict(f"the {asset.kind.noun} {reference} failed: {found.reason or 'the ledger rejected it'}")
-    return asset.id, bool((asset.request or {}).get("translate"))
+    training = asset.training_request
+    return asset.id, training is not None and training["translate"]

@@ -169,13 +169,14 @@ def _mixes_test_sets(connection: sa.Connection, page: Sequence[Asset], name: str
 
 def _test_set(model: Asset) -> object:
     """A value that is equal for trainings that were scored on the same rows."""
-    if model.request is None or model.result_metadata is None:
+    request = model.job_request
+    if request is None or model.result_metadata is None:
         return model.id
     report = str(Metadata.from_json(model.result_metadata).values().get(DATA_REPORT, "")).splitlines()
     chosen_rows = [line for line in report if line.startswith(("target:", "rows:", "validation:"))]
     if not chosen_rows:  # the registrant's own code
         return model.id
-    inputs = model.request["inputs"]
+    inputs = request["inputs"]
     return inputs.get("test") or (inputs.get("dataset"), inputs.get("train"), *chosen_rows)
 
 

@@ -29,6 +29,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import hash_bytes
 from polyshare.domain.inheritance import DERIVED
+from polyshare.domain.job_request import JobRequest
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, TooLarge
@@ -65,7 +66,7 @@ class Declaration:
     registration: Registration
     manifest: Manifest  # files to upload: the content, or the training source
     parents: Sequence[tuple[str, str]] = ()  # (asset id, role)
-    request: Mapping[str, Any] | None = None  # job request
+    request: JobRequest | None = None
     job: Action | None = None
     fields: Mapping[str, Any] = field(default_factory=dict)  # further metadata
     once: str | None = None  # idempotency key shared by all callers

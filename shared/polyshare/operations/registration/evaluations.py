@@ -20,6 +20,7 @@ from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
 from polyshare.domain.channels import TEST, TRAINED, TRANSLATION
+from polyshare.domain.job_request import EVALUATION_SCHEMA, EvaluationRequest
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
@@ -70,7 +71,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
         organisation, fields[PARTNER] = dataset.organisation, grant.organisation
     else:
         organisation = organisation_of(caller, body.organisation)
-    choices = [translation.id, dataset.id, organisation, fields.get(PARTNER), *map(request.get, _DECISIVE)]
+    choices: list[Any] = [translation.id, dataset.id, organisation, fields.get(PARTNER), *map(request.get, _DECISIVE)]
     declaration = Declaration(
         Kind.EVALUATION,
         Registration(organisation=organisation),
@@ -121,14 +122,14 @@ def _dataset(
 
 
 def _request(
-    body: Evaluate, inputs: Mapping[str, Asset], grant: EvaluationGrant | None, limits: Mapping[str, Any]
-) -> dict[str, Any]:
+    body: Evaluate, inputs: Mapping[str, Asset], grant: EvaluationGrant | None, limits: dict[str, float]
+) -> EvaluationRequest:
     """The job's request, to which the evaluation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.environment import resolve
 
     return {
-        "schema": "polyshare/evaluation-request/1",
+        "schema": EVALUATION_SCHEMA,
         "environment": resolve(GATE),
         "inputs": {role: commitment_of(one) for role, one in inputs.items()},
         "parameters": grant.terms.parameters if grant else body.parameters,
@@ -140,11 +141,12 @@ def _request(
     }
 
 
-def _answers(earlier: Asset, request: Mapping[str, Any]) -> bool:
+def _answers(earlier: Asset, request: EvaluationRequest) -> bool:
     """Whether an earlier evaluation is usable, and was requested in the same way."""
     if earlier.state == State.FAILED or earlier.erased or earlier.revoked:
         return False
-    return all((earlier.request or {}).get(name) == request[name] for name in _DECISIVE)
+    requested = earlier.evaluation_request
+    return requested is not None and all(requested.get(name) == request.get(name) for name in _DECISIVE)
 
 
 def _use_grant(caller: Caller, dataset: Asset, grant: EvaluationGrant, now: float, connection: sa.Connection) -> None:

@@ -17,7 +17,8 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
 from polyshare.domain.channels import check_channels
-from polyshare.domain.metadata import check_fields
+from polyshare.domain.job_request import TRAINING_SCHEMA, GpuChoice, TrainingCode, TrainingRequest
+from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_program
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
@@ -57,11 +58,11 @@ def register_model(
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
     environment = pin(ports, caller, body.image)
-    request = {
-        "schema": "polyshare/training/1",
+    code: TrainingCode = {"program": body.program, "contract": REVISION} if source.entries else {"program": None}
+    request: TrainingRequest = {
+        "schema": TRAINING_SCHEMA,
         "environment": environment,
-        "program": body.program if source.entries else None,
-        **({"contract": REVISION} if source.entries else {}),
+        **code,
         "parameters": parameters,
         "inputs": {channel: commitment_of(parent) for channel, parent in linked.items()},
         "limits": limits,
@@ -85,7 +86,7 @@ def register_model(
     return declare(ports, caller, declaration, key)
 
 
-def _gpu_type(settings: Settings, body: RegisterModel) -> dict[str, str]:
+def _gpu_type(settings: Settings, body: RegisterModel) -> GpuChoice:
     """The type of GPU that was asked for. Raises Invalid if the registry does not have it."""
     if body.gpu_type is None:
         return {}
@@ -139,7 +140,7 @@ def _check_version(connection: sa.Connection, caller: Caller, reference: str, mo
         raise Invalid(f"name the version to resume, such as {reference}@{newest} or {reference}@{model.version}")
 
 
-def _parameters(parameters: dict[str, Any]) -> dict[str, Any]:
+def _parameters(parameters: dict[str, Any]) -> dict[str, Scalar]:
     if len(parameters) > _MAX_PARAMETERS:
         raise Invalid(f"a training has at most {_MAX_PARAMETERS} parameters, not {len(parameters)}")
     try:

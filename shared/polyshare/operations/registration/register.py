@@ -11,12 +11,11 @@ After a crash, `confirm` continues from the stored state; the client or `sweep` 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from copy import copy
 from dataclasses import replace
-from hashlib import sha256
 from typing import Any
 
 import msgspec
-import rfc8785
 import sqlalchemy as sa
 
 from polyshare import events
@@ -26,7 +25,8 @@ from polyshare.catalogue.assets import Asset, find_asset, get_asset, move_asset
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, files, jobs, stages, uploads, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
+from polyshare.domain.job_request import TRANSLATION_SCHEMA, request_root
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
@@ -256,10 +256,10 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
         before = _version_before(connection, ports, row, row.name)
         version = before.version + 1 if before else 1
         fields |= {"name": row.name, "version": version}
-    request = row.request
+    request = copy(row.job_request)
     if request is not None:
-        request = {**request, "source": contents.root.hex() if contents.files else None}
-        content_root = sha256(rfc8785.dumps(request)).digest()
+        request["source"] = contents.root.hex() if contents.files else None
+        content_root = request_root(request)
     else:
         content_root = contents.root
         fields |= {"files": contents.files, "bytes": contents.size}
@@ -273,7 +273,7 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
         supersedes=bytes.fromhex(before.address[2:]) if before else None,
         parents=tuple(bytes.fromhex(link.address[2:]) for link in links_of(connection, row)),
         environment=bytes.fromhex(request["environment"].rpartition(":")[2]) if request else None,
-        opset=request["opset"] if request and row.kind == Kind.TRANSLATION else None,
+        opset=request["opset"] if request and request["schema"] == TRANSLATION_SCHEMA else None,
     ).encode()
     address = asset_address(trust_root(ports.settings.trust_root), row.kind.definition, record)
     return {

@@ -16,6 +16,7 @@ from polyshare.catalogue.assets import Asset, fail_asset, find_asset, find_asset
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, stages, uploads
 from polyshare.context import Ports
+from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
 from polyshare.domain.metadata import check_fields
 from polyshare.errors import Conflict
@@ -78,7 +79,7 @@ def is_reserved(asset: Asset) -> bool:
 def details_of(asset: Asset) -> dict[str, Any]:
     """The details of a reservation."""
     assert asset.request is not None
-    return dict(asset.request["details"])
+    return decoding.convert(asset.request["details"], dict[str, Any])
 
 
 def reserved_name(ports: Ports, caller: Caller, organisation: str, name: str) -> Asset | None:

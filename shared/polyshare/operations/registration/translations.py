@@ -22,6 +22,13 @@ from polyshare.catalogue.tables import assets, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role, State
 from polyshare.domain.channels import PACKAGES
+from polyshare.domain.job_request import (
+    TRANSLATION_SCHEMA,
+    JobRequest,
+    TranslationOptions,
+    TranslationRequest,
+    read_request,
+)
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Erased, Invalid
@@ -78,7 +85,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         is_publisher = (caller.role(model.organisation) or 0) >= Role.PUBLISHER
         partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
     for other in earlier:
-        if _is_usable(other, caller) and _includes(other.request or {}, request):
+        if _is_usable(other, caller) and _includes(read_request(other.request), request):
             return progress(ports, other.id), False
     if partner is None:
         organisation_of(caller, model.organisation)
@@ -97,7 +104,8 @@ def translate_trained(ports: Ports, asset: str) -> None:
         model = find_asset(connection, sa.select(assets).where(assets.c.id == asset))
         if model is None or model.kind != Kind.MODEL or model.state != State.TRAINED:
             return
-        if model.erased is not None or not (model.request or {}).get("translate"):
+        training = model.training_request  # None after an erasure
+        if training is None or not training["translate"]:
             return
         if was_translated(connection, model.id):
             return
@@ -164,30 +172,34 @@ def _packages_of_training(connection: sa.Connection, caller: Caller, model: Asse
 
 
 def _request(
-    body: Translate, translator: Translator, inputs: Mapping[str, Asset], limits: Mapping[str, Any]
-) -> dict[str, Any]:
-    """The job's request, to which the translation's record commits. It leaves out the options that are not set."""
+    body: Translate, translator: Translator, inputs: Mapping[str, Asset], limits: dict[str, float]
+) -> TranslationRequest:
+    """The job's request, to which the translation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.environment import resolve
 
-    request: dict[str, Any] = {
-        "schema": "polyshare/translation/1",
+    return {
+        "schema": TRANSLATION_SCHEMA,
         "environment": resolve(translator.environment),
         "gate": resolve(GATE),
-        "opset": body.opset or translator.opset,
+        **_options(body, translator),
+        "inputs": {role: commitment_of(asset) for role, asset in inputs.items()},
+        "limits": limits,
+        "allow_revoked": body.allow_revoked,
     }
+
+
+def _options(body: Translate, translator: Translator) -> TranslationOptions:
+    options: TranslationOptions = {"opset": body.opset or translator.opset}
     if body.dtype:
-        request["dtype"] = body.dtype
+        options["dtype"] = body.dtype
     if body.file:
-        request["file"] = body.file
+        options["file"] = body.file
     if body.max_loss is not None:
-        request["max_loss"] = body.max_loss
+        options["max_loss"] = body.max_loss
     if body.example is not None:
-        request["example"] = True
-    request["inputs"] = {role: commitment_of(one) for role, one in inputs.items()}
-    request["limits"] = limits
-    request["allow_revoked"] = body.allow_revoked
-    return request
+        options["example"] = True
+    return options
 
 
 def _translations_of(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> Sequence[sa.Row[Any]]:
@@ -206,7 +218,7 @@ def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
 
 
 def _declaration(
-    request: dict[str, Any], inputs: Mapping[str, Asset], partner: str | None, earlier: int
+    request: TranslationRequest, inputs: Mapping[str, Asset], partner: str | None, earlier: int
 ) -> Declaration:
     """The declaration of a new translation. `earlier` is the number of translations that the model has."""
     model = inputs["model"]
@@ -230,8 +242,10 @@ def _declaration(
     )
 
 
-def _includes(earlier: Mapping[str, Any], request: Mapping[str, Any]) -> bool:
+def _includes(earlier: JobRequest | None, request: TranslationRequest) -> bool:
     """Whether an earlier request for a translation covers this one, so that its result can be reused."""
+    if earlier is None:
+        return False
     same = all(earlier.get(name) == request.get(name) for name in _DECISIVE)
     is_checked = "example" in earlier or "example" not in request  # other translations may not have read their data
     return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()

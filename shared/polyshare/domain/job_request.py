@@ -1,0 +1,103 @@
+"""The request of a job: what is trained, translated or evaluated, in which environment, and from which inputs.
+
+The record on the ledger commits to the hash of a request. So a request stays the JSON object that was stored, and an
+absent field differs from a field that is null. Add a field only as `NotRequired`: stored requests lack it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from hashlib import sha256
+from typing import Any, Final, Literal, NotRequired, TypedDict, cast
+
+import rfc8785
+
+from polyshare.domain.metadata import Scalar
+
+TRAINING_SCHEMA: Final = "polyshare/training/1"
+TRANSLATION_SCHEMA: Final = "polyshare/translation/1"
+EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
+
+
+class _Source(TypedDict, total=False):
+    """Added to every request when its upload is complete.
+
+    The groups of fields below inherit it too: mypy requires that to unpack them into a request.
+    """
+
+    source: str | None  # the content root of the training code, if there is any
+
+
+class _CommonFields(_Source):
+    environment: str  # pinned by its digest
+    inputs: dict[str, str]  # by role, the commitment of each input asset
+    limits: dict[str, float]  # those that the caller or the operator chose
+    allow_revoked: bool
+
+
+class TrainingCode(_Source):
+    """How the registrant's own code is called."""
+
+    program: str | None  # None if the environment's own trainer runs
+    contract: NotRequired[int]  # the revision of the interface of training code; 1 if it is absent
+
+
+class GpuChoice(TypedDict, total=False):
+    gpu_type: str
+
+
+class TrainingRequest(_CommonFields, TrainingCode, GpuChoice):
+    schema: Literal["polyshare/training/1"]
+    parameters: dict[str, Scalar]
+    translate: bool  # whether the trained model is translated to ONNX
+
+
+class TranslationOptions(_Source):
+    """The caller's choices for a translation. Those that are not set are absent."""
+
+    opset: int
+    dtype: NotRequired[str]
+    file: NotRequired[str]
+    max_loss: NotRequired[float]
+    example: NotRequired[Literal[True]]  # the caller chose the input `dataset`
+
+
+class TranslationRequest(_CommonFields, TranslationOptions):
+    schema: Literal["polyshare/translation/1"]
+    gate: str  # the gate's environment, pinned by its digest
+
+
+class EvaluationRequest(_CommonFields):
+    schema: Literal["polyshare/evaluation-request/1"]
+    parameters: dict[str, str]  # how the dataset is read
+    by: str | None  # the column whose groups are scored too
+    least_rows: int  # of a score
+    blind: bool  # for a partner who can't read the dataset
+
+
+JobRequest = TrainingRequest | TranslationRequest | EvaluationRequest
+
+
+def read_request(stored: Mapping[str, object] | None) -> JobRequest | None:
+    """The stored JSON itself if it is the request of a job, and otherwise None. Its `schema` tells the kinds apart."""
+    if stored is None or stored.get("schema") not in (TRAINING_SCHEMA, TRANSLATION_SCHEMA, EVALUATION_SCHEMA):
+        return None
+    return cast(JobRequest, stored)
+
+
+def request_root(request: Mapping[str, Any]) -> bytes:
+    """The hash of a request, which is the content root of its asset."""
+    return sha256(rfc8785.dumps(request)).digest()
+
+
+def inputs_of(request: JobRequest | None) -> dict[str, str]:
+    """A job's inputs for its run record: commitments on the ledger, and the content root of its source.
+
+    They reveal nothing about an asset to callers without read access.
+    """
+    if request is None:
+        return {}
+    inputs = dict(request["inputs"])
+    if source := request.get("source"):
+        inputs["source"] = source
+    return inputs

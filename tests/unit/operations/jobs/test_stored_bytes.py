@@ -1,0 +1,122 @@
+"""The bytes of requests and completions. They are stored and hashed, so they must be the same in every release."""
+
+import json
+from hashlib import sha256
+
+import msgspec
+import pytest
+
+from polyshare.catalogue.assets import read_asset
+from polyshare.catalogue.tables import assets, jobs
+from polyshare.domain.job_request import EvaluationRequest, TrainingRequest, TranslationRequest
+from polyshare.operations.registration.declare import commitment_of
+from polyshare.sandbox.environment import resolve
+from tests.support.scored_models import add_model, add_rows, translation
+from tests.support.world import ANONYMOUS, IMAGE, World
+
+CODE = {"main.py": b"print(1)\n"}
+CODE_ROOT = "d4cd160c570444483ac523916bbea6976a51617b397554c2e33d2d74139c90df"
+
+
+@pytest.fixture
+def world():
+    return World(settings={"gpu_types": ("a100",), "job_seconds": 600})
+
+
+def commitment(world, asset):
+    return commitment_of(read_asset(world.row(assets, asset)))
+
+
+def assert_stored(world, asset, kind, expected):
+    row = world.row(assets, asset.id)
+    assert json.dumps(row.request) == json.dumps(expected)  # with the order of the fields, and 1 unlike 1.0
+    canonical = json.dumps(expected, sort_keys=True, separators=(",", ":"))
+    assert row.content_root == sha256(canonical.encode()).digest()
+    assert msgspec.convert(row.request, kind) == expected  # the type describes every field
+
+
+def test_request_of_a_training_with_defaults(world):
+    dataset = world.dataset()
+    expected = {
+        "schema": "polyshare/training/1",
+        "environment": IMAGE,
+        "program": None,
+        "parameters": {},
+        "inputs": {"dataset": commitment(world, dataset.id)},
+        "limits": {"wall_seconds": 600},
+        "translate": True,
+        "allow_revoked": False,
+        "source": None,
+    }
+    assert_stored(world, world.model(dataset.id), TrainingRequest, expected)
+
+
+def test_request_of_a_training_with_all_options(world):
+    dataset, parameters = world.dataset(), {"rate": 0.5, "depth": 3, "loss": "log"}
+    options = {"program": "main.py", "gpus": 1, "gpu_type": "a100", "translate": False, "allow_revoked": True}
+    expected = {
+        "schema": "polyshare/training/1",
+        "environment": IMAGE,
+        "program": "main.py",
+        "contract": 2,
+        "parameters": parameters,
+        "inputs": {"dataset": commitment(world, dataset.id)},
+        "limits": {"wall_seconds": 600, "gpus": 1},
+        "gpu_type": "a100",
+        "translate": False,
+        "allow_revoked": True,
+        "source": CODE_ROOT,
+    }
+    model = world.model(dataset.id, source=CODE, parameters=parameters, **options)
+    assert_stored(world, model, TrainingRequest, expected)
+
+
+@pytest.mark.parametrize("options", [{}, {"dtype": "int8", "file": "model.onnx", "max_loss": 0.25, "example": True}])
+def test_request_of_a_translation(world, options):
+    model = world.imported(translation(), metadata={"framework": "onnx"})
+    body, inputs = {"model": model.id, "opset": 17, **options}, {"model": commitment(world, model.id)}
+    if "example" in options:
+        body["example"] = world.dataset().id
+        inputs["dataset"] = commitment(world, body["example"])
+    expected = {
+        "schema": "polyshare/translation/1",
+        "environment": resolve("uv:translator-onnx"),
+        "gate": resolve("uv:gate"),
+        "opset": 17,
+        **options,
+        "inputs": inputs,
+        "limits": {"wall_seconds": 600},
+        "allow_revoked": False,
+        "source": None,
+    }
+    assert_stored(world, world.post("translate", "/", body), TranslationRequest, expected)
+
+
+def test_request_of_an_evaluation(world):
+    model, dataset = add_model(world), add_rows(world)
+    translated = world.post("translate", "/", {"model": model.id})
+    expected = {
+        "schema": "polyshare/evaluation-request/1",
+        "environment": resolve("uv:gate"),
+        "inputs": {"translation": commitment(world, translated.id), "test": commitment(world, dataset.id)},
+        "parameters": {"target": "late"},
+        "by": None,
+        "least_rows": 1,
+        "blind": False,
+        "limits": {"wall_seconds": 600},
+        "allow_revoked": False,
+        "source": None,
+    }
+    body = {"model": model.id, "dataset": dataset.id, "parameters": {"target": "late"}}
+    assert_stored(world, world.post("evaluate", "/", body), EvaluationRequest, expected)
+
+
+def test_digest_of_a_completion(world):
+    """A job that repeats its completion after an upgrade must be recognised by this digest."""
+    world.model(world.dataset().id)
+    world.deliver()
+    (job,) = world.runner.queue.values()
+    completion = {"reason": "no data", "outcome": "failed", "attempt": 1}
+    world.post("complete_job", f"/{job.id}/complete", completion, ANONYMOUS, token=job.token)
+    hashed = b'{"attempt":1,"outcome":"failed","reason":"no data","files":[],"report":[],"metadata":{},"run":{}}'
+    assert world.row(jobs, job.id).completion == sha256(hashed).digest()
