@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from polyshare.data.rules import Rules
 from polyshare.errors import Invalid
 from polyshare.inference import Predictor, Refused, session
 from polyshare.translation import certificate
@@ -45,7 +46,7 @@ class OnnxModel:
 _load_pyfunc = OnnxModel  # MLflow calls it with the path
 
 
-def _open(path: Path, rules: Mapping[str, Any]) -> Predictor:
+def _open(path: Path, rules: Rules) -> Predictor:
     """MLflow has no option for the provider, so a GPU is used if there is one."""
     if _CUDA in session.providers():
         try:

@@ -16,6 +16,7 @@ from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import LAYOUT, Options
 from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 
 Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json
@@ -23,6 +24,12 @@ EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
 _FREE_SIZE = 224  # pixels, if the model takes images of any size
 _CHANNELS = (1, 3)  # grey and RGB
 _UNIT_RANGE, _BYTE_RANGE = (0, 1), (0, 255)  # the usual ranges of pixels
+
+
+class Signature(Rules):
+    """A model's rules with its inputs, as in signature.json."""
+
+    inputs: Sequence[Input]
 
 
 @dataclass(frozen=True)
@@ -61,7 +68,7 @@ class Reader:
 
     @classmethod
     def of(
-        cls, signature: Mapping[str, Any], report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
+        cls, signature: Signature, report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
     ) -> Reader:
         """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
         reading = signature.get("reading") or {}

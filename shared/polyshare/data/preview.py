@@ -20,13 +20,14 @@ from polyshare.data.files import formats, header, sources
 from polyshare.data.inputs import Reader
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
+from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 
 _ROWS, _COLUMNS, _CELL = 8, 20, 60
 _CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
 
 
-def excerpt(path: str, name: str, partial: bool, rules: dict[str, Any] | None) -> dict[str, Any]:
+def excerpt(path: str, name: str, partial: bool, rules: Rules | None) -> dict[str, Any]:
     """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
     splits = layout.tables(sources.find(Path(path), name), Report())
     files = splits.get("train") or splits.get("test")
@@ -47,7 +48,7 @@ def _first_cells(source: sources.Source, *, partial: bool) -> dict[str, Any]:
     return {"file": source.name, "cells": list(zip(*columns, strict=True)), "notices": report.text(3), "pandas": call}
 
 
-def _first_inputs(source: sources.Source, rules: dict[str, Any], *, partial: bool) -> dict[str, Any]:
+def _first_inputs(source: sources.Source, rules: Rules, *, partial: bool) -> dict[str, Any]:
     report = Report()
     reader = Reader.of({**rules, "inputs": []}, report, own=not rules.get("example"))
     table = reader.table(source, header.ROWS, partial=partial)

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from polyshare.data.rules import Rules
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.hardware.providers import Target
 from polyshare.sandbox.limits import Limits
@@ -152,12 +153,13 @@ def limits_for(model: Path) -> Limits:
 
 def _companions(model: Path) -> list[Path]:
     """The files beside a model that belong to it. The model itself can't name others."""
-    listed = (_rules(model).get("processing") or {}).get("files", [])
+    processing = _rules(model).get("processing")
+    listed = processing.get("files", []) if processing else []
     names = {DATA, f"{model.name}.data", f"{model.name}_data", *filter(PROCESSOR.fullmatch, listed)}
     return [path for path in map(model.with_name, sorted(names)) if path.is_file()]
 
 
-def _rules(model: Path) -> dict[str, Any]:
+def _rules(model: Path) -> Rules:
     """How files become the model's inputs, if its certificate is beside it."""
     path = model.with_name("certificate.json")
     if not path.is_file():

@@ -13,6 +13,7 @@ from polyshare.data.conventions import Conventions
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader, Values, first_nan
 from polyshare.data.report import Refused, Report
+from polyshare.data.rules import Rules
 from polyshare.data.table import Table
 from polyshare.inference.answers import Batch, joined
 from polyshare.inference.files import Given
@@ -28,7 +29,7 @@ Part = tuple[str, Values]  # the values in a file, and its name
 class Network:
     """A session, and the rules by which data become its inputs. All methods raise Refused."""
 
-    def __init__(self, session: Session, rules: Mapping[str, Any]) -> None:
+    def __init__(self, session: Session, rules: Rules) -> None:
         self._session, self._rules = session, rules
         self.inputs = {one.name: one for one in session.inputs}
         self._names = [one.name for one in session.outputs]

@@ -14,6 +14,7 @@ import numpy as np
 from polyshare.data import encoding
 from polyshare.data.inputs import Reader, Values, first_nan, takes_images
 from polyshare.data.report import Refused, Report, Totals
+from polyshare.data.rules import Rules
 from polyshare.data.table import Table
 from polyshare.inference import objects
 from polyshare.inference.answers import Answers, Batch, joined
@@ -45,7 +46,7 @@ class Predictor:
     def __init__(
         self,
         model: Path,
-        rules: Mapping[str, Any],
+        rules: Rules,
         *,
         provider: str = CPU,
         options: Mapping[str, str] = {},
@@ -55,7 +56,7 @@ class Predictor:
         self._set_up(Session(model, Target(provider, options, allow_cpu, threads)), rules)
 
     @classmethod
-    def of_session(cls, session: Session, rules: Mapping[str, Any]) -> Self:
+    def of_session(cls, session: Session, rules: Rules) -> Self:
         """A predictor for a model that is open already."""
         predictor = cls.__new__(cls)
         predictor._set_up(session, rules)
@@ -123,10 +124,11 @@ class Predictor:
         """The lines of a report, and those that hold for every answer of this model."""
         return report.text() + self._constant_notices
 
-    def _set_up(self, session: Session, rules: Mapping[str, Any]) -> None:
+    def _set_up(self, session: Session, rules: Rules) -> None:
         self._rules = rules
         self._network = Network(session, rules)
-        self._pretrained = Pretrained(session, rules) if rules.get("processing") else None
+        processing = rules.get("processing")
+        self._pretrained = Pretrained(session, rules, processing) if processing else None
         self._constant_notices = []
         if dtype := rules.get("reduced"):
             self._constant_notices.append(

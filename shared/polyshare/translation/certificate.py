@@ -7,6 +7,7 @@ from typing import Any, Literal
 import msgspec
 import rfc8785
 
+from polyshare.data.rules import Rules
 from polyshare.domain import decoding
 from polyshare.domain.notebook_tables import table
 from polyshare.domain.sizes import show_bytes
@@ -230,25 +231,24 @@ class Certificate(msgspec.Struct, frozen=True):
     processing: Processing | None = None
     reduction: Reduction | None = None
 
-    def rules(self) -> dict[str, Any]:
+    def rules(self) -> Rules:
         """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
         nan = self.inputs.answered.get("nan")
-        found = {
-            "encoding": self.inputs.encoding,
-            "texts": self.inputs.texts,
+        return {
+            "encoding": msgspec.to_builtins(self.inputs.encoding),
+            "texts": msgspec.to_builtins(self.inputs.texts),
             "target": self.inputs.target,
-            "targets": self.inputs.targets,
-            "series": self.inputs.series,
-            "reading": self.inputs.reading,
+            "targets": list(self.inputs.targets),
+            "series": msgspec.to_builtins(self.inputs.series),
+            "reading": msgspec.to_builtins(self.inputs.reading),
             "example": self.inputs.example,
-            "ranges": {one.name: one.hints.get("range") for one in self.inputs.signature},
-            "valid_values": {one.name: _valid_values(one.hints) for one in self.inputs.signature},
+            "ranges": {tensor.name: tensor.hints.get("range") for tensor in self.inputs.signature},
+            "valid_values": {tensor.name: _valid_values(tensor.hints) for tensor in self.inputs.signature},
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
             "classes": self._typed_classes(),
-            "processing": self.processing,
-            "reduced": self.reduction and self.reduction.dtype,
+            "processing": msgspec.to_builtins(self.processing),
+            "reduced": self.reduction.dtype if self.reduction else None,
         }
-        return dict(msgspec.to_builtins(found))
 
     def _typed_classes(self) -> list[Any]:
         """The classes in the type of the label. `classes` has integers for booleans and whole floats."""

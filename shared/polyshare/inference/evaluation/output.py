@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.data.report import listed
+from polyshare.data.rules import Rules
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.predictor import Predictor
 from polyshare.inference.tensors import Tensor
@@ -38,7 +39,7 @@ class Output:
     scores: str | None = None  # the output beside a label that says how likely each class is
 
     @classmethod
-    def of(cls, predictor: Predictor, rules: Mapping[str, Any], certificate: Path) -> Output:
+    def of(cls, predictor: Predictor, rules: Rules, certificate: Path) -> Output:
         """Raises Failure if the model has no such output."""
         if processing := rules.get("processing"):
             if (name := _PRETRAINED.get(processing["task"])) is None:

@@ -8,6 +8,7 @@ from typing import Any
 
 from polyshare.data.options import PARAMETERS as READER_PARAMETERS
 from polyshare.data.options import Options
+from polyshare.data.rules import Rules
 from polyshare.inference.evaluation.failure import Failure, reported_as
 
 # The reader's other parameters only concern a training.
@@ -20,7 +21,7 @@ PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
 class Request:
     """With `blind`, the model has no influence on the column of the labels, or on the rows that are scored."""
 
-    rules: Mapping[str, Any]
+    rules: Rules
     parameters: Mapping[str, str]
     by: str | None
     least_rows: int

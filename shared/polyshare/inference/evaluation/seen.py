@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
@@ -18,6 +17,7 @@ from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import Report, Unreadable
+from polyshare.data.rules import ReadingRules
 from polyshare.data.table import Table
 from polyshare.data.training import keys
 from polyshare.inference.evaluation import dataset
@@ -54,7 +54,7 @@ def count(rows: Rows, data: Path, datasets: Sequence[Path], inputs: Sequence[str
     return min(len(rows), repeats.among(everything, np.concatenate([everything[:0], *known])))
 
 
-def _training_files(folder: Path, reading: Mapping[str, Any]) -> list[Source]:
+def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:
     """The files of a dataset without those that a training holds out."""
     try:
         files = [one for one in sources.find(folder) if one.folders[:1] != ("test",)]

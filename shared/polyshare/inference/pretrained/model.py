@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 import numpy as np
@@ -13,6 +13,7 @@ import numpy as np
 from polyshare.data import layout
 from polyshare.data.files.sources import Source
 from polyshare.data.report import Refused, Report
+from polyshare.data.rules import ProcessingRules, Rules
 from polyshare.inference.answers import Batch
 from polyshare.inference.files import Given, require
 from polyshare.inference.pretrained import decoding, media, synthetic
@@ -34,10 +35,10 @@ _TRIAL_TOKENS = 8
 class Pretrained:
     """A session with its preprocessor. All methods raise Refused."""
 
-    def __init__(self, session: Session, rules: Mapping[str, Any]) -> None:
+    def __init__(self, session: Session, rules: Rules, processing: ProcessingRules) -> None:
         self._session, self._rules = session, rules
-        self.preprocessor = Preprocessor(session.path.parent, rules["processing"])
-        self.takes: list[str] = rules["processing"]["takes"]
+        self.preprocessor = Preprocessor(session.path.parent, processing)
+        self.takes: Sequence[str] = processing["takes"]
         self._inputs: list[dict[str, Any]] = [one._asdict() for one in session.inputs]
         self._lock = threading.Lock()  # a tokenizer keeps the options of a call in itself
 

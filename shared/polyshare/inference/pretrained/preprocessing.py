@@ -15,6 +15,8 @@ import numpy as np
 if TYPE_CHECKING:
     from PIL import Image
 
+    from polyshare.data.rules import ProcessingRules  # the translator of PyTorch has no copy of polyshare.data
+
 Row = dict[str, np.ndarray]  # by input, without the axis of the batch
 _VOCABULARIES = ("tokenizer.json", "vocab.*", "*.model", "*.spm")
 
@@ -28,7 +30,7 @@ class Preprocessor:
     """`about` is the certificate's `processing`; `folder` has its files. Methods raise Unusable."""
 
     folder: Path
-    about: dict[str, Any]
+    about: ProcessingRules
 
     @cached_property
     def has_tokenizer(self) -> bool:

@@ -23,6 +23,7 @@ from polyshare.context import Ports
 from polyshare.data import layout
 from polyshare.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.data.report import Report
+from polyshare.data.rules import Rules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.operations.reading.fetch_asset import read_file
@@ -54,7 +55,7 @@ def excerpt(
     caller: Caller,
     document: AssetDocument,
     sizes: Mapping[str, int],
-    rules: Mapping[str, Any] | None = None,
+    rules: Rules | None = None,
 ) -> Excerpt | None:
     """Of the first training table among the files in `sizes`, if there is one; with `rules`, as a model's input."""
     source = _first(sizes, is_dataset=document.kind == "dataset")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
 
 import msgspec
 
@@ -14,6 +13,7 @@ from polyshare.context import Ports
 from polyshare.data.cells.spelling import BY_MARK
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
+from polyshare.data.rules import Rules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.sizes import show_bytes
@@ -57,7 +57,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
     """Raises NotFound if the asset has no ONNX file that a browser can run."""
     if model_of(document) is None:
         raise NotFound(f"it has no ONNX file of up to {show_bytes(LARGEST_MODEL)}: use polyshare run")
-    rules: dict[str, Any] = {}
+    rules: Rules = {}
     encoding: Sequence[Feature] = ()
     if "certificate.json" in {file.path for file in files_of(document)}:
         with suppress(msgspec.MsgspecError, UnicodeError, RecursionError):  # it can be any file with this name
@@ -70,7 +70,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
     return Trial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding))
 
 
-def _missing(rules: dict[str, Any], encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:
+def _missing(rules: Rules, encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:
     parameters = (rules.get("reading") or {}).get("parameters", {})
     options = Options()
     with suppress(Unreadable):
@@ -88,7 +88,7 @@ def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Se
     return ()
 
 
-def _examples(ports: Ports, caller: Caller, document: AssetDocument, rules: dict[str, Any]) -> tables.Excerpt:
+def _examples(ports: Ports, caller: Caller, document: AssetDocument, rules: Rules) -> tables.Excerpt:
     """The first rows of a dataset in the lineage that has a table for the model."""
     for relative in document.lineage:
         if relative.kind == "dataset" and relative.id is not None and not relative.withheld:

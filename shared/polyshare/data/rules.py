@@ -1,0 +1,64 @@
+"""The rules of a model: how data become its inputs, and what its answers stand for.
+
+`Certificate.rules()` returns them as plain JSON values, because jobs have no reader of certificates. The structs in
+polyshare.translation.certificate explain the fields of `reading`, `series` and `processing`.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal, NotRequired, TypedDict
+
+
+class ReadingRules(TypedDict, total=False):
+    """How the table that the model was trained on was read."""
+
+    columns: list[str]
+    header: bool
+    parameters: dict[str, str]
+    decimal: Literal[".", ","] | None
+    layout: int
+
+
+class SeriesRules(TypedDict, total=False):
+    """The columns that order the rows in time."""
+
+    time: str
+    group: str | list[str]
+    order: Literal["dmy", "mdy", "ymd"]
+
+
+class ProcessingRules(TypedDict):
+    """How texts, images and sounds become the inputs of a pretrained model."""
+
+    task: str
+    takes: list[Literal["text", "image", "sound"]]
+    vocabulary: int
+    max_length: int
+    tested_length: int
+    positions: NotRequired[int]
+    noise: NotRequired[float]
+    files: NotRequired[list[str]]
+    pad: NotRequired[int]
+    end: NotRequired[int]
+    decoder_start: NotRequired[int]
+    prefix: NotRequired[str]
+    lower: NotRequired[bool]
+    timm: NotRequired[dict[str, Any]]
+
+
+class Rules(TypedDict, total=False):
+    """A certificate states all fields. A model without a certificate has none."""
+
+    encoding: list[dict[str, Any]]  # the features of polyshare.data.encoding
+    texts: dict[str, list[dict[str, Any]]]  # by input, a rule of polyshare.data.text_inputs for each column
+    target: str | int | None  # the column of the labels
+    targets: list[str]  # instead of `target`, if there are several
+    series: SeriesRules | None
+    reading: ReadingRules | None
+    example: bool  # whether the user chose the translation's data, instead of the model's own dataset
+    ranges: dict[str, list[Any] | None]  # by input, the range of its values, or one range for each column
+    valid_values: dict[str, list[Any]]  # by input, a value that it takes, or one value for each column
+    refuses_nan: bool
+    classes: list[str | int | float | bool]  # in the order of the model's scores
+    processing: ProcessingRules | None
+    reduced: Literal["float16", "int8"] | None
