@@ -114,7 +114,7 @@ def _arrays_of_rows(rows: Sequence[Any], inputs: Sequence[Tensor]) -> dict[str, 
     return {one.name: array([row[one.name] for row in rows], one) for one in inputs}
 
 
-def media(samples: Sequence[Any], suffix: str) -> list[Source]:
+def media(samples: Collection[object], suffix: str) -> list[Source]:
     """Images of Pillow and the bytes of files, as files with this suffix. Their readers detect the true format."""
     found = []
     for number, sample in enumerate(samples, 1):

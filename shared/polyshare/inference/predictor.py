@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
@@ -154,26 +154,42 @@ class Predictor:
         return Answers(outputs, self.notices(report), self.classes, targets=self.targets)
 
     def _batches(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer a path, a frame, a dict or a sequence. Any other object is a sequence of one item."""
         if isinstance(data, os.PathLike):
             return self.stream([Given.at(Path(data))], report, parameters)
         if (table := objects.frame(data, report)) is not None:
             return self.stream_table(table, report, parameters)
-        if objects.is_pandas(data, "Series") and self.columns and all(name in data.index for name in self.columns):
-            data = data.to_dict()  # a row of a frame
+        if self._is_row_of_frame(data):
+            return self._of_fields(data.to_dict(), report, parameters)
         if isinstance(data, Mapping):
             return self._of_fields(data, report, parameters)
-        if objects.is_image(data) or not objects.is_sequence(data):
-            data = [data]
-        if not len(data):
-            raise Refused(f"{objects.TABLE} has no rows")
-        first = next(iter(data))
-        if isinstance(first, Mapping):
-            return self._of_fields(list(data), report, parameters)
-        if objects.is_image(first) or type(first) in (bytes, bytearray):
-            return self._of_media(data, report, parameters)
-        return self._of_sequence(data, report, parameters)
+        is_single_item = objects.is_image(data) or not objects.is_sequence(data)
+        return self._of_items([data] if is_single_item else data, report, parameters)
 
-    def _of_fields(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _is_row_of_frame(self, data: Any) -> bool:
+        """Whether this is a series of pandas whose index has all the columns of the model."""
+        if not self.columns or not objects.is_pandas(data, "Series"):
+            return False
+        return all(name in data.index for name in self.columns)
+
+    def _of_items(self, items: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer a list, an array or a series. Its first item decides what all items are."""
+        if not len(items):
+            raise Refused(f"{objects.TABLE} has no rows")
+        first = next(iter(items))
+        if isinstance(first, Mapping):
+            return self._of_fields(list(items), report, parameters)
+        if _is_media(first):
+            return self._of_media(items, report, parameters)
+        if self._pretrained is not None and _starts_with_text(first):
+            return self._of_texts(items, report, parameters)
+        if (array := self._only_input(items)) is not None:
+            return self._of_arrays({self.inputs[0].name: array})
+        return self._of_cells(items, report, parameters)
+
+    def _of_fields(
+        self, data: Mapping[object, object] | list[object], report: Report, parameters: Mapping[str, str]
+    ) -> Iterator[Batch]:
         """Answer a dict, or a list of them."""
         if (arrays := objects.arrays(data, self.inputs, self.columns)) is not None:
             return self._of_arrays(arrays)
@@ -182,42 +198,46 @@ class Predictor:
     def _of_arrays(self, arrays: dict[str, np.ndarray]) -> Iterator[Batch]:
         yield self._network.answer([("the array", Values(arrays))])
 
-    def _of_media(self, samples: Sequence[Any], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _of_media(self, samples: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
         takes = self._pretrained.takes if self._pretrained else [self.takes.removesuffix("s")]
         if "image" not in takes and "sound" not in takes:
             raise Refused(f"the model takes {self.takes}, not images or bytes")
         files = objects.media(samples, ".png" if "image" in takes else ".wav")
         return self.stream([Given("the samples", files)], report, parameters)
 
-    def _of_sequence(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
-        """Answer an array or a list without names: the only input, texts, or the cells of rows in their order."""
-        first = next(iter(data))
-        is_flat = not objects.is_sequence(first)
-        if self._pretrained is not None and isinstance(first if is_flat else next(iter(first), None), str):
-            table = objects.headerless([[text] for text in data] if is_flat else list(data), report)
-            return self.stream_table(table, report, {"text": ",".join(table.columns), **parameters})
-        if (array := self._only_input(data)) is not None:
-            return self._of_arrays({self.inputs[0].name: array})
+    def _of_texts(self, items: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer texts, or pairs of texts, with a pretrained model."""
+        rows = [[text] for text in items] if _is_flat(items) else list(items)
+        table = objects.headerless(rows, report)
+        return self.stream_table(table, report, {"text": ",".join(table.columns), **parameters})
+
+    def _of_cells(self, items: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+        """Answer cells without names: several rows, the model's only column, or one row."""
         if not self.columns:
             raise Refused(f"pass a dict with an array for each input of the model: {describe(self.inputs)}")
-        if is_flat and len(self.columns) == 1:
-            return self.stream_table(objects.table(dict.fromkeys(self.columns, data), report), report, parameters)
-        return self.stream_table(objects.headerless([data] if is_flat else data, report), report, parameters)
+        if not _is_flat(items):
+            table = objects.headerless(items, report)
+        elif len(self.columns) == 1:
+            table = objects.table(dict.fromkeys(self.columns, items), report)
+        else:
+            table = objects.headerless([items], report)
+        return self.stream_table(table, report, parameters)
 
-    def _only_input(self, data: Any) -> np.ndarray | None:
-        """The data as the tensor of the only input; None if they can only be the cells of raw rows."""
+    def _only_input(self, items: Collection[object]) -> np.ndarray | None:
+        """The items as the tensor of the only input; None if they can only be the cells of raw rows."""
         if len(self.inputs) != 1:
             return None
         only = self.inputs[0]
         if not self.columns:
-            return objects.array(data, only)
+            return objects.array(items, only)
         if only.dtype == "string":  # each text is a cell, and has its rules
             return None
         try:
-            array = objects.array(data, only)
+            array = objects.array(items, only)
         except Refused:
             return None
-        if array.dtype.kind not in "fiub" or array.shape[-1] != only.width:
+        is_numeric = array.dtype.kind in "fiub"
+        if not is_numeric or array.shape[-1] != only.width:
             return None
         has_gaps = len(self.columns) == only.width and first_nan([array]) is not None
         return None if has_gaps else array  # the rules say how gaps are filled
@@ -234,6 +254,22 @@ class Predictor:
         if "int" in wanted.dtype and array.dtype.kind == "f":
             array = np.ceil(array)
         return fitted(array, wanted)
+
+
+def _is_media(item: object) -> bool:
+    """Whether this is an image of Pillow, or the bytes of a file. numpy's `bytes_` is a text."""
+    return objects.is_image(item) or type(item) in (bytes, bytearray)
+
+
+def _starts_with_text(item: Any) -> bool:
+    """Whether this is a text, or a row whose first cell is a text."""
+    cell = next(iter(item), None) if objects.is_sequence(item) else item
+    return isinstance(cell, str)
+
+
+def _is_flat(items: Collection[object]) -> bool:
+    """Whether the items are single values, and not rows."""
+    return not objects.is_sequence(next(iter(items)))
 
 
 def _columns(reader: Reader, inputs: Sequence[Tensor]) -> dict[str, str]:
