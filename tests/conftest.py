@@ -23,6 +23,7 @@ from tests.support import job_platform, postgres_server, quick_catalogues
 from tests.support.machine import Machine
 from tests.support.paths import BIN, CACHE
 from tests.support.postgres_server import MakeDatabase
+from tests.support.seed import SEED
 from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
 
 # eth_account, which some tests import themselves, imports py_ecc, which raises the limit to 100,000: deeply
@@ -37,7 +38,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 quick_catalogues.install()
 
-hypothesis.settings.register_profile("seeded", derandomize=True, deadline=None)
+hypothesis.settings.register_profile("seeded", derandomize=not SEED, deadline=None)
 hypothesis.settings.load_profile("seeded")
 
 
@@ -51,6 +52,12 @@ def slow() -> None:
 
     Its tests then get the marker `slow`, so `make test` leaves them to `make test-slow`.
     """
+
+
+@pytest.hookimpl(tryfirst=True)  # before Hypothesis reads its option
+def pytest_configure(config: pytest.Config) -> None:
+    if SEED:
+        config.option.hypothesis_seed = SEED
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:

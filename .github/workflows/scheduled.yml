@@ -1,4 +1,4 @@
-# The tests that .ci/run leaves out, except those that need a cluster.
+# The tests that .ci/run leaves out, except those that need a cluster, and the generated cases with a new seed.
 name: Scheduled
 on:
   schedule:
@@ -16,6 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         make:
+          - test test-slow
           - test-exhaustive TESTS=tests/translation/test_models.py
           - test-exhaustive TESTS=tests/translation/test_real_models.py
           - test-exhaustive TESTS="tests/translation -k 'not test_models.py and not test_real_models.py'"
@@ -38,4 +39,8 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y busybox-static
       - if: contains(matrix.make, 'test-arm64')
         run: sudo apt-get update && sudo apt-get install -y qemu-user-static mmdebstrap debian-archive-keyring
+      - name: Draw a seed
+        run: |
+          seed=$(shuf -i 1-1000000000 -n 1)
+          echo "TEST_SEED=$seed" | tee -a "$GITHUB_ENV" "$GITHUB_STEP_SUMMARY"
       - run: make --keep-going ${{ matrix.make }}

@@ -32,6 +32,7 @@ from schemathesis.specs.openapi.checks import (
 
 from tests.support.machine import Machine
 from tests.support.paths import ROOT
+from tests.support.seed import SEED
 
 pytestmark = pytest.mark.slow
 
@@ -50,16 +51,16 @@ CHECKS = [
 EXAMPLES = 8  # random requests per operation, in addition to those that Schemathesis derives from the schema
 SECONDS = 20.0  # per request
 
-schema = schemathesis.openapi.from_dict(
-    json.loads((ROOT / "docs" / "openapi.json").read_text()),
-    config=SchemathesisConfig.from_dict(
-        {
-            "generation": {"max-examples": EXAMPLES, "no-shrink": True},
-            # A generated image name gets 503 on a machine without a container engine.
-            "checks": {"not_a_server_error": {"expected-statuses": ["2xx", "3xx", "4xx", "503"]}},
-        }
-    ),
+CONFIG = SchemathesisConfig.from_dict(
+    {
+        "generation": {"max-examples": EXAMPLES, "no-shrink": True},
+        # A generated image name gets 503 on a machine without a container engine.
+        "checks": {"not_a_server_error": {"expected-statuses": ["2xx", "3xx", "4xx", "503"]}},
+    }
 )
+if SEED:  # it takes precedence over `derandomize`
+    CONFIG.update(seed=SEED, max_failures=None)
+schema = schemathesis.openapi.from_dict(json.loads((ROOT / "docs" / "openapi.json").read_text()), config=CONFIG)
 
 
 class Served:

@@ -11,12 +11,15 @@ import time
 from pathlib import Path
 
 from tests.faults.rounds import run
+from tests.support.seed import SEED
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="kill -9 of real processes under load")
     parser.add_argument("--rounds", type=int, default=100)
-    parser.add_argument("--seed", type=int, default=secrets.randbits(32))
+    parser.add_argument(
+        "--seed", type=int, default=SEED or secrets.randbits(32), help="by default TEST_SEED, or a new one"
+    )
     parser.add_argument("--keep", action="store_true", help="keep the data folder also when all is well")
     chosen = parser.parse_args()
     folder = Path(tempfile.mkdtemp(prefix="polyshare-faults-"))

@@ -9,6 +9,7 @@ import sys
 import time
 
 from tests.simulation.history import Outcome, play
+from tests.support.seed import SEED
 
 _SHOWN = 30  # lines of a trace
 
@@ -16,7 +17,7 @@ _SHOWN = 30  # lines of a trace
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.simulation", description=__doc__)
     parser.add_argument("--histories", type=int, default=1000)
-    parser.add_argument("--first", type=int, default=0, help="the first seed")
+    parser.add_argument("--first", type=int, default=SEED, help="the first seed; by default TEST_SEED, or 0")
     parser.add_argument("--seed", type=int, help="replay this history and print its trace")
     parser.add_argument("--workers", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()

@@ -9,6 +9,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
+from tests.support.seed import SEED
 from tests.tables import cases
 from tests.tables.journey import Outcome, travel
 from tests.tables.residents import Residents
@@ -19,7 +20,7 @@ _SHARES = {"sklearn": 0.74, "boosting": 0.2, "torch": 0.02, "tensorflow": 0.02, 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.tables", description=__doc__)
     parser.add_argument("--cases", type=int, default=2000, help="the number of cases of all trainers together")
-    parser.add_argument("--first", type=int, default=0, help="the first seed")
+    parser.add_argument("--first", type=int, default=SEED, help="the first seed; by default TEST_SEED, or 0")
     parser.add_argument("--trainer", choices=list(_SHARES), nargs="+", default=list(_SHARES))
     parser.add_argument("--seeds", type=int, nargs="+", help="run only these seeds")
     parser.add_argument("--keep", type=Path, help="a folder for the files of the cases with faults")
