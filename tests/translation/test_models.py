@@ -6,7 +6,7 @@ The measurements are saved in .make/translation; `make generate` updates the mat
 from __future__ import annotations
 
 import json
-import re
+import os
 from pathlib import Path
 
 import jsonschema
@@ -16,8 +16,8 @@ from polyshare.translation import certificate
 from polyshare.translation.pipeline import Translated, TranslationFailed
 from tests.support.paths import TRANSLATION
 from tests.support.translation import declared
+from tests.support.translation.measurement import measuring
 from tests.support.translation.workshop import Workshop, prepare, run, train
-from tools import translation_matrix
 
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()
@@ -42,25 +42,23 @@ def test_translation_agrees(name: str, tmp_path: Path) -> None:
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", MODELS)
 def test_translation_agrees_and_is_reproducible(name: str, tmp_path: Path) -> None:
-    model = MODELS[name]
-    trained = train(name, tmp_path / "trained")
-    workshop = Workshop(tmp_path / "w")
-    if model.refused is not None:
-        with pytest.raises(TranslationFailed) as raised:
-            workshop.translate(trained)
-        assert re.search(model.refused, str(raised.value))
-        translation_matrix.keep(name, {"refused": str(raised.value)})
-        return
-    made = workshop.translate(trained)
-    document = _check(trained, made)
-    again = tmp_path / "again"
-    again.mkdir()
-    _convert_again(workshop, again)
-    programs = str(prepare("uv:gate").programs)
-    run("uv:gate", str(AGAIN), programs, str(again / "candidate.onnx"), str(made.model))
-    measured = {"verdict": document.verdict, "max_difference": made.metadata["max_absolute_difference"]}
-    measured["dtypes"] = sorted({one.dtype for one in document.inputs.signature})
-    translation_matrix.keep(name, {**measured, "deterministic": True, "dynamic_batch": _answers_every_batch(document)})
+    with measuring(name) as measured:
+        trained = train(name, tmp_path / "trained")
+        workshop = Workshop(tmp_path / "w", prepare=measured.prepare)
+        if refusal := MODELS[name].refused:
+            with pytest.raises(TranslationFailed, match=refusal) as raised:
+                workshop.translate(trained)
+            measured.values["refused"] = str(raised.value)
+            return
+        made = workshop.translate(trained)
+        document = _check(trained, made)
+        measured.values["verdict"] = document.verdict
+        measured.values["max_difference"] = made.metadata["max_absolute_difference"]
+        measured.values["dtypes"] = sorted({tensor.dtype for tensor in document.inputs.signature})
+        measured.values |= _measure_again(workshop, made, tmp_path / "again")
+        assert measured.values["deterministic"], "another conversion gives other bytes"
+        states_free_batch = all(tensor.shape[0] is None for tensor in document.inputs.signature)
+        assert measured.values["dynamic_batch"] == states_free_batch, "the certificate is wrong about the batch size"
 
 
 def _check(folder: Path, made: Translated) -> certificate.Certificate:
@@ -76,9 +74,13 @@ def _check(folder: Path, made: Translated) -> certificate.Certificate:
     return document
 
 
-def _answers_every_batch(document: certificate.Certificate) -> bool:
-    """The gate's batches have 1, 2, 3 and 256 rows; all were answered if the first dimension is free."""
-    return all(one.shape[0] is None for one in document.inputs.signature)
+def _measure_again(workshop: Workshop, made: Translated, folder: Path) -> dict[str, bool]:
+    """Whether a second conversion gives the same bytes, and whether the translation answers batches of any size."""
+    folder.mkdir()
+    _convert_again(workshop, folder)
+    inputs = max(workshop.folder.glob("gate*/0-answer/inputs.npz"), key=os.path.getmtime)  # of the last attempt
+    arguments = AGAIN, prepare("uv:gate").programs, folder / "candidate.onnx", made.model, inputs
+    return json.loads(run("uv:gate", *map(str, arguments)))
 
 
 def _convert_again(workshop: Workshop, out: Path) -> None:

@@ -13,8 +13,8 @@ from polyshare.translation import certificate
 from polyshare.translation.pipeline import Options, TranslationFailed
 from tests.support.paths import CACHE
 from tests.support.translation import pretrained, workshop
+from tests.support.translation.measurement import measuring
 from tests.support.translation.workshop import Workshop
-from tools import translation_matrix
 
 pytestmark = pytest.mark.slow
 IN_CI = ("minilm",)
@@ -33,8 +33,8 @@ def folder(tmp_path):
     shutil.rmtree(tmp_path)
 
 
-def translated(folder, **options):
-    made = Workshop(folder / "work", limits=LIMITS).translate(folder, Options(example=True, **options))
+def translated(folder, prepare=workshop.prepare, **options):
+    made = Workshop(folder / "work", limits=LIMITS, prepare=prepare).translate(folder, Options(example=True, **options))
     return made.model, certificate.decode(made.certificate.read_bytes())
 
 
@@ -49,7 +49,12 @@ def answers(model, folder):
     "name", [one if one in IN_CI else pytest.param(one, marks=pytest.mark.exhaustive) for one in pretrained.MODELS]
 )
 def test_certificate_holds_on_fresh_files(name, folder):
-    model, document = translated(pretrained.prepare(name, folder))
+    with measuring(name) as measured:
+        model, document = translated(pretrained.prepare(name, folder), measured.prepare)
+        measured.values |= compare_on_fresh_files(name, model, document, folder)
+
+
+def compare_on_fresh_files(name, model, document, folder):
     about, tolerance = document.processing, document.tolerances["float32"]
     assert document.verdict == "agrees"
     assert about.tested_length == TOKENS.get(name, about.tested_length)
@@ -71,7 +76,7 @@ def test_certificate_holds_on_fresh_files(name, folder):
         assert (document.classes[0], document.classes[985]) == ("tench, Tinca tinca", "daisy")
         assert found["label"][0] == document.classes[expected["0/logits"].argmax()]
     tokens = about.positions and about.tested_length
-    translation_matrix.keep(name, {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest})
+    return {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest}
 
 
 @pytest.mark.exhaustive

@@ -15,8 +15,8 @@ from polyshare.translation import certificate
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import TRANSLATION
 from tests.support.translation import declared
+from tests.support.translation.measurement import measuring
 from tests.support.translation.workshop import Workshop, run, train
-from tools import translation_matrix
 
 pytestmark = pytest.mark.exhaustive
 MODELS = declared.models(declared.REAL)
@@ -24,16 +24,18 @@ MODELS = declared.models(declared.REAL)
 
 @pytest.mark.parametrize("name", MODELS)
 def test_certificate_holds_on_fresh_data(name: str, tmp_path: Path) -> None:
-    model = MODELS[name]
-    trained = train(name, tmp_path / "trained")
-    if model.refused is not None:
-        with pytest.raises(TranslationFailed, match=model.refused) as raised:
-            Workshop(tmp_path / "w").translate(trained)
-        translation_matrix.keep(name, {"refused": str(raised.value)})
-        return
-    made = Workshop(tmp_path / "w").translate(trained)
-    found = json.loads(run("uv:gate", str(TRANSLATION / "fresh.py"), str(made.model), str(trained / "fresh.npz")))
-    verdict = certificate.decode(made.certificate.read_bytes()).verdict
-    translation_matrix.keep(name, {"verdict": verdict, **found})
-    assert found["rows"] >= 30
-    assert found["wrong"] == 0, f"{verdict}, but {found['wrong']} of {found['rows']} rows differ: {found['example']}"
+    with measuring(name) as measured:
+        trained = train(name, tmp_path / "trained")
+        workshop = Workshop(tmp_path / "w", prepare=measured.prepare)
+        if refusal := MODELS[name].refused:
+            with pytest.raises(TranslationFailed, match=refusal) as raised:
+                workshop.translate(trained)
+            measured.values["refused"] = str(raised.value)
+            return
+        made = workshop.translate(trained)
+        found = json.loads(run("uv:gate", str(TRANSLATION / "fresh.py"), str(made.model), str(trained / "fresh.npz")))
+        verdict = certificate.decode(made.certificate.read_bytes()).verdict
+        measured.values |= {"verdict": verdict, **found}
+        assert found["rows"] >= 30
+        difference = f"{found['wrong']} of {found['rows']} rows differ: {found['example']}"
+        assert found["wrong"] == 0, f"{verdict}, but {difference}"
