@@ -218,14 +218,20 @@ def test_uploaded_model_is_marked_as_imported(stack: Machine, dataset: Any, tmp_
 
 def test_user_errors_are_reported_without_traceback(stack: Machine, tmp_path: Path) -> None:
     (tmp_path / "f").write_text("x")
-    stack.polyshare("status", "nothing", expect=1)
-    stack.polyshare("status", "local/nothing", expect=1)
-    stack.polyshare("status", "6fa459ea-ee8a-4ca4-894e-db77e160355e", expect=1)
-    stack.polyshare("dataset", "add", str(tmp_path / "f"), "--name", "No Such Name!", expect=1)
-    stack.polyshare("dataset", "add", str(tmp_path / "f"), "--name", "acme/digits", expect=1)
-    stack.polyshare("dataset", "add", str(tmp_path / "f"), "--meta", "version=3", expect=1)
-    stack.polyshare("model", "add", "--dataset", "local/nothing", "--image", "uv:sklearn", expect=1)
-    stack.polyshare("list", environ={"POLYSHARE_TOKEN": "forged"}, expect=1)
+    add = "dataset", "add", str(tmp_path / "f")
+    unknown = "6fa459ea-ee8a-4ca4-894e-db77e160355e"
+    messages = {
+        ("status", "nothing"): "invalid reference 'nothing'",
+        ("status", "local/nothing"): "there is no asset 'local/nothing'",
+        ("status", unknown): f"there is no asset '{unknown}'",
+        (*add, "--name", "No Such Name!"): "invalid name 'No Such Name!'",
+        (*add, "--name", "acme/digits"): "needs the role publisher in acme",
+        (*add, "--meta", "version=3"): "version are set by the registry",
+        ("model", "add", "--dataset", "local/nothing", "--image", "uv:sklearn"): "there is no asset 'local/nothing'",
+    }
+    for arguments, message in messages.items():
+        assert message in stack.polyshare(*arguments, expect=1).stderr
+    assert "run polyshare login" in stack.polyshare("list", environ={"POLYSHARE_TOKEN": "forged"}, expect=1).stderr
 
 
 def test_operator_rebuilds_the_catalogue(stack: Machine, tmp_path: Path) -> None:

@@ -45,6 +45,7 @@ def test_resnet_is_fine_tuned_translated_and_verified(stack: Machine, tmp_path: 
     translation = stack.json("translate", "local/tuned")["id"]
     assert stack.json("status", translation, "--follow", timeout=1500)["state"] == "translated"
     stack.polyshare("fetch", translation, "-o", str(tmp_path / "onnx"))
-    report = stack.polyshare("verify", str(tmp_path / "onnx")).stdout
-    for name in ("tuned", "resnet"):
-        assert f"local/{name}" in report or name in report
+    claims = {claim["name"]: claim for claim in stack.json("verify", str(tmp_path / "onnx"))["claims"]}
+    assert claims["made from"]["outcome"] == "proven"
+    assert "model local/tuned@" in claims["made from"]["detail"]
+    assert "model local/resnet@" in claims["made from"]["detail"]

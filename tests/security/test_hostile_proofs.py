@@ -33,7 +33,7 @@ def test_verifier_for_browsers_has_the_same_verdicts(tmp_path: Path) -> None:
     for (name, found), answer in zip(cases.items(), answers, strict=True):
         report = judge(found, tmp_path / str(len(list(tmp_path.iterdir()))))
         assert answer["exitCode"] == report.exit_code, (name, answer, report.claims)
-        assert answer.get("summary", report.summary) == report.summary, name
+        assert answer["summary"] == report.summary, name
         assert answer["exitCode"] or name.startswith("valid"), name
         assert answer["exitCode"] or answer["vouched"] == report.vouched
 

@@ -28,6 +28,7 @@ def hangs_once(slow: None, tmp_path: Path) -> bubblewrap.Bubblewrap:
 
 def test_probe_that_times_out_is_repeated(hangs_once: bubblewrap.Bubblewrap) -> None:
     try_out(hangs_once, (2, 60))
+    assert hangs_once.binary.with_suffix(".ran").exists(), "the first probe did not hang"
 
 
 def test_job_waits_if_all_probes_time_out(

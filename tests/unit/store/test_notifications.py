@@ -11,7 +11,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from polyshare.events import Event
 from polyshare.operations.inbox.sources import completed_by
 from polyshare.store.notifications import handshake, keys
 from tests.support.http_world import EVENT_TOKEN, HttpWorld
@@ -63,14 +62,6 @@ def folder_of(subject: str, body: object) -> str:
 def test_recorded_notification_names_its_folder(path: Path) -> None:
     recorded = json.loads(path.read_text())
     assert folder_of(recorded["subject"], recorded["body"]) == recorded["folder"]
-
-
-@pytest.mark.parametrize("path", NOTIFICATIONS, ids=lambda path: path.stem)
-def test_recorded_notification_as_an_event_names_its_folder(path: Path) -> None:
-    recorded = json.loads(path.read_text())
-    if isinstance(recorded["body"], dict):
-        event = Event("of.the.store", "1", recorded["subject"], recorded["body"])
-        assert folder_of(event.subject, event.data) == recorded["folder"]
 
 
 def test_only_event_grid_validation_gets_a_validation_response() -> None:

@@ -163,6 +163,7 @@ def test_upload_restarts_if_the_registry_forgets_it_midway(
 def test_expired_urls_are_renewed(store: Any, client: Client, folder: Path, fault: dict[str, Any]) -> None:
     store.faults += [fault["status"](403), fault["status"](403)]
     client.add_dataset(folder)
+    assert store.faults == []
     assert len(store.objects) == 5
 
 
@@ -182,7 +183,10 @@ def test_client_waits_for_a_restarting_registry(
     registry: Any, client: Client, folder: Path, fault: dict[str, Any]
 ) -> None:
     registry.faults += [fault["hang_up"], fault["hang_up"]]
-    client.add_dataset(folder)
+    registered = client.add_dataset(folder)
+    assert registry.faults == []
+    assert registry.requests[:3] == [registry.requests[0]] * 3, "the first request was sent three times"
+    assert [upload["id"] for upload in registry.uploads.values()] == [registered.id]
 
 
 def test_small_files_travel_together(store: Any, registry: Any, client: Client, tmp_path: Path) -> None:
