@@ -21,6 +21,7 @@ from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
 from polyshare.verify.freshness import check_freshness, with_freshness
 from polyshare.verify.lineage import proven_name
+from polyshare.verify.report import CheckName
 
 
 class Revoked(Conflict):
@@ -99,7 +100,7 @@ class Registry:
         name = _identify(document)[0]
         self.policy.refuse_revoked(name, report)
         for check in report.checks:
-            lacks_signer = check.name == "signature" and check.needed and check.outcome != Outcome.PROVEN
+            lacks_signer = check.is_named(CheckName.SIGNATURE) and check.needed and check.outcome != Outcome.PROVEN
             if lacks_signer:  # a translation has no signature of its own
                 raise Undecided(f"{name} is not verified: {check.detail}")
         return document
@@ -113,7 +114,7 @@ class Registry:
         report = verify_document(files, self.trust_root(), source=source, allow_revoked=self.policy.allow_revoked)
         report = with_freshness(report, self.policy.max_age)
         self.policy.refuse_revoked(copy.version, report)
-        if any(check.name == "newer proof" for check in report.checks):
+        if any(check.is_named(CheckName.NEWER_PROOF) for check in report.checks):
             self._refuse_if_stated_revoked(copy)
         if report.verdict != "verified" or report.time is None:
             return copy

@@ -40,6 +40,7 @@ from polyshare.verify.local_files import identify
 from polyshare.verify.lookup import Profile, Registry
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
 from polyshare.verify.report import Check as Check
+from polyshare.verify.report import CheckName
 from polyshare.verify.report import Outcome as Outcome
 from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
@@ -163,7 +164,7 @@ def verify_document(
     steps = Steps(found.document, list(found.checks), trust_root, allow_revoked)
     content = content_of(found.document)
     if found.content_root is not None and (content is None or found.content_root.hex() != content.root):
-        steps.add("files", Outcome.REFUTED, "the files have another content root than the document")
+        steps.add(CheckName.FILES, Outcome.REFUTED, "the files have another content root than the document")
     if not steps.check_document() or trust_root is None:
         return Report(path, tuple(steps.checks), found.document)
     newest = _newest(found.document, trust_root, source, steps)
@@ -202,7 +203,7 @@ def _worst(reports: Sequence[Report]) -> Report:
     are_verified = not any(report.exit_code for report in others)
     outcome = Outcome.PROVEN if are_verified else Outcome.OPEN
     detail = ", ".join(f"{report.subject or 'another asset'} ({report.verdict})" for report in others)
-    return replace(worst, checks=(*worst.checks, Check("same content", outcome, detail, needed=False)))
+    return replace(worst, checks=(*worst.checks, Check(CheckName.SAME_CONTENT, outcome, detail, needed=False)))
 
 
 def _worst_first(report: Report) -> tuple[int, bool, bool]:
@@ -229,13 +230,13 @@ def _newest(
             if one is not None and (proof := one.prove(document)) is not None:
                 valid.append((proof, check_block(proof, trust_root, one.trusted)))
         except Rewritten as error:
-            steps.add("newer proof", Outcome.REFUTED, error.message)
+            steps.add(CheckName.NEWER_PROOF, Outcome.REFUTED, error.message)
         except PolyshareError as error:
             problems.append(error)
     if not valid:
         is_forged = any(isinstance(problem, (Invalid, Mismatch)) for problem in problems)
         detail = "; ".join(problem.message for problem in problems) or "the document has no proof"
-        steps.add("block", Outcome.REFUTED if is_forged else Outcome.OPEN, detail)
+        steps.add(CheckName.BLOCK, Outcome.REFUTED if is_forged else Outcome.OPEN, detail)
         return None
 
     def rank(one: tuple[LedgerProof, Vouched]) -> tuple[int, ...]:
@@ -244,7 +245,7 @@ def _newest(
         return *steps.count_revocations(ProvenState(one[0], header).asset), not is_outdated
 
     proof, block = max(valid, key=rank) if len(valid) > 1 else valid[0]  # of equals, the new one
-    steps.add("block", Outcome.PROVEN, f"block {block.header.number}, vouched for by {block.by}")
+    steps.add(CheckName.BLOCK, Outcome.PROVEN, f"block {block.header.number}, vouched for by {block.by}")
     for problem in problems:
-        steps.add("newer proof", Outcome.OPEN, problem.message, needed=False)
+        steps.add(CheckName.NEWER_PROOF, Outcome.OPEN, problem.message, needed=False)
     return proof, block

@@ -12,7 +12,7 @@ from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.moves import move_address, statement_of
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState
-from polyshare.verify.report import ALIAS, ALIAS_SIGNED, Check, Outcome, minute
+from polyshare.verify.report import Check, CheckName, Outcome, minute
 from polyshare.verify.signature import describe_signer, signing_key
 
 
@@ -23,9 +23,9 @@ def check_move(document: AssetDocument, move: SealedMove, signers: Mapping[str, 
         raise Mismatch("its move of an alias is about another asset")
     if move.signature is not None:
         is_accepted, signer = describe_signer(signing_key(move.signature, statement_of(move)), signers)
-        yield Check(ALIAS_SIGNED, Outcome.PROVEN if is_accepted else Outcome.OPEN, signer, needed=False)
+        yield Check(CheckName.ALIAS_SIGNED, Outcome.PROVEN if is_accepted else Outcome.OPEN, signer, needed=False)
     elif signers:
-        yield Check(ALIAS_SIGNED, Outcome.OPEN, "nobody signed the move", needed=False)
+        yield Check(CheckName.ALIAS_SIGNED, Outcome.OPEN, "nobody signed the move", needed=False)
 
 
 def check_alias(move: SealedMove, state: ProvenState, pinned: TrustRoot, time: int) -> Check:
@@ -36,7 +36,7 @@ def check_alias(move: SealedMove, state: ProvenState, pinned: TrustRoot, time: i
         outcome, detail = Outcome.OPEN, f"the proof doesn't show move {move.number} of {move.reference}"
     if outcome == Outcome.PROVEN:
         detail += f" as of {minute(time)}"
-    return Check(ALIAS, outcome, detail, needed=False)
+    return Check(CheckName.ALIAS, outcome, detail, needed=False)
 
 
 def _standing(move: SealedMove, state: ProvenState, pinned: TrustRoot) -> tuple[Outcome, str]:

@@ -14,7 +14,7 @@ import msgspec
 import rfc8785
 
 from polyshare.api import AssetDocument, Attestation, Repeated
-from polyshare.verify.report import Check, Outcome
+from polyshare.verify.report import Check, CheckName, Outcome
 from polyshare.verify.signature import parse_key, signing_key
 
 MATCH: Final = "MATCH"
@@ -73,7 +73,7 @@ def check_attestations(
         outcome = Outcome.PROVEN
     else:
         outcome = Outcome.OPEN
-    yield Check("reproduced", outcome, detail, needed=False)
+    yield Check(CheckName.REPRODUCED, outcome, detail, needed=False)
 
 
 def _few(names: set[str]) -> str:

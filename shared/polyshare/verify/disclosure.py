@@ -15,7 +15,7 @@ from polyshare.ledger.record import Record, asset_address, clone_code, record_of
 from polyshare.ports import TrustRoot
 from polyshare.verify.lineage import ancestors_of
 from polyshare.verify.proof import ProvenState, check_block
-from polyshare.verify.report import Check, FieldCheck, Outcome, Report, minute
+from polyshare.verify.report import Check, CheckName, FieldCheck, Outcome, Report, minute
 from polyshare.verify.revocation import check_sources, revocations
 
 
@@ -45,14 +45,14 @@ def verify_disclosure(
         revoked, ancestors = revocations(address, record, read), ancestors_of(record, trust_root, read)
     except PolyshareError as error:
         is_forged = isinstance(error, (Invalid, Mismatch))
-        return Report(path, (Check("asset", Outcome.REFUTED if is_forged else Outcome.OPEN, error.message),))
+        return Report(path, (Check(CheckName.ASSET, Outcome.REFUTED if is_forged else Outcome.OPEN, error.message),))
     label = record.kind.label.replace("_", " ")
-    checks = [Check("asset", Outcome.PROVEN, f"the {label} {disclosure.address} is on the ledger")]
+    checks = [Check(CheckName.ASSET, Outcome.PROVEN, f"the {label} {disclosure.address} is on the ledger")]
     checks += _fields(disclosure, record.metadata_root)
     if revoked:
-        checks.append(Check("revocation", Outcome.REFUTED, f"the asset is {next(iter(revoked.values()))}"))
+        checks.append(Check(CheckName.REVOCATION, Outcome.REFUTED, f"the asset is {next(iter(revoked.values()))}"))
     else:
-        checks.append(Check("revocation", Outcome.PROVEN, f"not revoked as of {minute(block.time)}"))
+        checks.append(Check(CheckName.REVOCATION, Outcome.PROVEN, f"not revoked as of {minute(block.time)}"))
     checks += check_sources(ancestors, allow_revoked=allow_revoked)
     revocation = RevokedDocument("", 0, True) if revoked else None
     sources = tuple(one.name for one in ancestors if one.is_revoked)

@@ -7,7 +7,7 @@ import time
 from dataclasses import replace
 
 from polyshare.errors import Invalid
-from polyshare.verify.report import FRESH, Check, Outcome, Report
+from polyshare.verify.report import Check, CheckName, Outcome, Report
 
 _CLOCK_TOLERANCE = 60.0  # seconds by which the ledger's clock may be ahead of ours
 
@@ -24,12 +24,14 @@ def check_freshness(vouched_at: int | None, max_age: float, now: float) -> Check
     if not 0 < max_age < math.inf:
         raise Invalid(f"max_age is a positive number of seconds, not {max_age}")
     if vouched_at is None:
-        return Check(FRESH, Outcome.OPEN, "there is no proof that a trusted key vouches for, so its age is unknown")
+        return Check(
+            CheckName.FRESH, Outcome.OPEN, "there is no proof that a trusted key vouches for, so its age is unknown"
+        )
     age = now - vouched_at
     if age < -_CLOCK_TOLERANCE:  # it would pass for fresh until that time
         detail = f"the proof is dated {-age:,.0f} seconds in the future: check this machine's clock and the ledger's"
-        return Check(FRESH, Outcome.OPEN, detail)
+        return Check(CheckName.FRESH, Outcome.OPEN, detail)
     if age > max_age:
         detail = f"the proof is {age:,.0f} seconds old, more than the {max_age:,.0f} that you accept"
-        return Check(FRESH, Outcome.OPEN, f"{detail}: it may hide a revocation or a move")
-    return Check(FRESH, Outcome.PROVEN, f"the proof is {max(age, 0):,.0f} seconds old")
+        return Check(CheckName.FRESH, Outcome.OPEN, f"{detail}: it may hide a revocation or a move")
+    return Check(CheckName.FRESH, Outcome.PROVEN, f"the proof is {max(age, 0):,.0f} seconds old")

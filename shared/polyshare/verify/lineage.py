@@ -10,7 +10,7 @@ from polyshare.api import AssetDocument, Relative
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.record import COMPLETED, Record, asset_address, record_of, result_digest
 from polyshare.ports import AssetState, TrustRoot
-from polyshare.verify.report import DECLARED, USED, Check, Outcome
+from polyshare.verify.report import DECLARED, USED, Check, CheckName, Outcome
 
 MOST_ANCESTORS = 1000
 
@@ -71,17 +71,17 @@ def check_lineage(document: AssetDocument, record: Record, ancestors: Sequence[A
     inputs = document.request.request.get("inputs") if document.request else None
     parents = ["0x" + address.hex() for address in record.parents]
     if any(one.address.lower() == document.address.lower() and one.parents != parents for one in document.lineage):
-        yield Check("lineage", Outcome.REFUTED, "the document and the record have different inputs")
+        yield Check(CheckName.LINEAGE, Outcome.REFUTED, "the document and the record have different inputs")
     if not ancestors:
-        yield Check("lineage", Outcome.PROVEN, "its record names no sources", needed=False)
+        yield Check(CheckName.LINEAGE, Outcome.PROVEN, "its record names no sources", needed=False)
     used = _used_by_jobs(record, ancestors)
     for ancestor in ancestors[:MOST_ANCESTORS]:
         check = _check(ancestor, inputs if ancestor.address in record.parents else None)
         if check.outcome == Outcome.PROVEN and ancestor.address not in used:
-            check = Check("lineage", Outcome.OPEN, check.detail + DECLARED, needed=False)
+            check = Check(CheckName.LINEAGE, Outcome.OPEN, check.detail + DECLARED, needed=False)
         yield check
     if len(ancestors) > MOST_ANCESTORS:
-        yield Check("lineage", Outcome.OPEN, f"only the first {MOST_ANCESTORS} ancestors were checked")
+        yield Check(CheckName.LINEAGE, Outcome.OPEN, f"only the first {MOST_ANCESTORS} ancestors were checked")
 
 
 def _used_by_jobs(record: Record, ancestors: Sequence[Ancestor]) -> set[bytes]:
@@ -113,24 +113,24 @@ def _check(found: Ancestor, inputs: object) -> Check:
     """Check one ancestor. `inputs` are the content commitments of the asset's job by role, for a direct parent."""
     name, shown, state, ancestor = found.name, found.shown, found.state, found.record
     if not state.code:
-        return Check("lineage", Outcome.OPEN, f"{name} is not on the ledger yet")
+        return Check(CheckName.LINEAGE, Outcome.OPEN, f"{name} is not on the ledger yet")
     if isinstance(ancestor, str):
-        return Check("lineage", Outcome.REFUTED, f"{name}: {ancestor}")
+        return Check(CheckName.LINEAGE, Outcome.REFUTED, f"{name}: {ancestor}")
     if shown and (shown.record != ancestor.encode().hex() or (shown.id or "").replace("-", "") != ancestor.id.hex()):
-        return Check("lineage", Outcome.REFUTED, f"{name}: the document and the ledger have different records")
+        return Check(CheckName.LINEAGE, Outcome.REFUTED, f"{name}: the document and the ledger have different records")
     linked = name if shown else f"{name} (you can't read it)"
     if not isinstance(inputs, dict):
-        return Check("lineage", Outcome.PROVEN, linked)
+        return Check(CheckName.LINEAGE, Outcome.PROVEN, linked)
     try:
         content = _content(shown, state, ancestor)
     except (Mismatch, ValueError) as error:  # ValueError: not hexadecimal
-        return Check("lineage", Outcome.REFUTED, f"{name}: {error}")
+        return Check(CheckName.LINEAGE, Outcome.REFUTED, f"{name}: {error}")
     if content is None:
         detail = f"{linked}; can't check that the job used its content"
-        return Check("lineage", Outcome.OPEN, detail, needed=False)
+        return Check(CheckName.LINEAGE, Outcome.OPEN, detail, needed=False)
     if content.hex() not in inputs.values():
-        return Check("lineage", Outcome.REFUTED, f"{name}: the job used different content")
-    return Check("lineage", Outcome.PROVEN, linked + USED)
+        return Check(CheckName.LINEAGE, Outcome.REFUTED, f"{name}: the job used different content")
+    return Check(CheckName.LINEAGE, Outcome.PROVEN, linked + USED)
 
 
 def _content(shown: Relative | None, state: AssetState, ancestor: Record) -> bytes | None:

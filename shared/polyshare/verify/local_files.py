@@ -33,7 +33,7 @@ from polyshare.verify.document import (
 )
 from polyshare.verify.lookup import Registry
 from polyshare.verify.migrated import current_document, read_former
-from polyshare.verify.report import Check, Outcome
+from polyshare.verify.report import Check, CheckName, Outcome
 
 _MAX_ASSETS = 50  # with the same content: one page of a search
 
@@ -111,13 +111,13 @@ def _documented(
         expected = listed_files(document, file.parent if file else folder)
     except (PolyshareError, OSError) as error:
         detail = f"the asset's list of files is invalid: {error}"
-        return LocalFiles(document, [Check("files", Outcome.REFUTED, detail)])
+        return LocalFiles(document, [Check(CheckName.FILES, Outcome.REFUTED, detail)])
     comparison = _compare(folder, inner, expected, _own_files(document, folder, file), progress)
     if problems := comparison.problems(partial=partial):
-        return LocalFiles(document, [Check("files", Outcome.REFUTED, problem) for problem in problems])
+        return LocalFiles(document, [Check(CheckName.FILES, Outcome.REFUTED, problem) for problem in problems])
     if not inner and has_incomplete_files(folder):
         detail = f"{PARTIAL} has other files, of an interrupted download: fetch again, or remove it"
-        return LocalFiles(document, [Check("files", Outcome.OPEN, detail)])
+        return LocalFiles(document, [Check(CheckName.FILES, Outcome.OPEN, detail)])
     present = comparison.present
     detail = f"{_count(len(present))}, {sum(one.size for one in present):,} bytes, as registered"
     matching = _matching(document, detail, len(present), len(expected), comparison.missing)
@@ -192,7 +192,7 @@ def _matching(
         detail += f"; {others} of the asset were not checked"
         if missing:
             detail += f": {few(missing)}"
-    return LocalFiles(document, [Check("files", Outcome.PROVEN, detail)], partial=total != checked)
+    return LocalFiles(document, [Check(CheckName.FILES, Outcome.PROVEN, detail)], partial=total != checked)
 
 
 def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) -> LocalFiles:
@@ -204,13 +204,15 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
     try:
         listed = listed_files(document, file.parent)
     except (PolyshareError, OSError) as error:
-        return LocalFiles(document, [Check("files", Outcome.REFUTED, f"the asset's list of files is invalid: {error}")])
+        detail = f"the asset's list of files is invalid: {error}"
+        return LocalFiles(document, [Check(CheckName.FILES, Outcome.REFUTED, detail)])
     known = next((one.path for one in listed if one.sha256 == sha256), None)
     if known is None:
-        return LocalFiles(document, [Check("files", Outcome.REFUTED, f"{path.name} is not a file of this asset")])
+        detail = f"{path.name} is not a file of this asset"
+        return LocalFiles(document, [Check(CheckName.FILES, Outcome.REFUTED, detail)])
     return LocalFiles(
         document,
-        [Check("files", Outcome.PROVEN, f"this is {known}, as registered")],
+        [Check(CheckName.FILES, Outcome.PROVEN, f"this is {known}, as registered")],
         partial=(sealed_count(document) or len(listed)) > 1,
         pickles=recognition.on_disk({known: str(path)}),
     )
@@ -219,25 +221,25 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
 def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
     if client is None:
-        return LocalFiles(None, [Check("files", Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])
+        return LocalFiles(None, [Check(CheckName.FILES, Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])
     found, hidden = scan(path, links=True)
     alone = path.is_file()
     known = _sha256(path, progress) if alone else _root_of(found, progress)
     skipped = f"; {len(hidden)} hidden files or folders skipped" if hidden else ""
     detail = f"{_count(len(found))}, found in the registry by content{skipped}"
-    checks = [Check("files", Outcome.PROVEN, detail)]
+    checks = [Check(CheckName.FILES, Outcome.PROVEN, detail)]
     try:
         page = client.list(sha256=known) if alone else client.by_content(bytes.fromhex(known))
     except PolyshareError as error:
-        return LocalFiles(None, [Check("files", Outcome.OPEN, f"the registry can't be searched: {error}")])
+        return LocalFiles(None, [Check(CheckName.FILES, Outcome.OPEN, f"the registry can't be searched: {error}")])
     assets = page.assets[:_MAX_ASSETS]
     if page.cursor is not None or len(page.assets) > _MAX_ASSETS:
         detail = f"more than {len(assets)} assets have this content: choose one with polyshare prove and --proof"
-        checks.append(Check("files", Outcome.OPEN, detail))
+        checks.append(Check(CheckName.FILES, Outcome.OPEN, detail))
     matches = [match for one in assets if not one.erased and (match := _match(client, one.id, known, alone, checks))]
     if not matches:
         named = f"this file (SHA-256 {known[:16]}…)" if alone else f"these files (content root {known[:16]}…)"
-        return LocalFiles(None, [Check("files", Outcome.OPEN, f"no asset that you can read has {named}")])
+        return LocalFiles(None, [Check(CheckName.FILES, Outcome.OPEN, f"no asset that you can read has {named}")])
     pickles = recognition.on_disk({name: str(file) for name, file in found})
     first, *others = (replace(one, pickles=pickles) for one in matches)
     return replace(first, others=others)
@@ -261,24 +263,24 @@ def _match(client: Registry, asset: str, known: str, alone: bool, checks: Sequen
                 return None
             return LocalFiles(only(document, listing, same.__eq__), checks, partial=sealed_count(document) != 1)
     except PolyshareError as error:
-        return LocalFiles(None, [Check("files", Outcome.OPEN, f"the asset {asset} can't be checked: {error}")])
+        return LocalFiles(None, [Check(CheckName.FILES, Outcome.OPEN, f"the asset {asset} can't be checked: {error}")])
     if (content := content_of(document)) is None or content.root != known:
-        checks = [Check("files", Outcome.REFUTED, "the registry returned an asset with different files")]
+        checks = [Check(CheckName.FILES, Outcome.REFUTED, "the registry returned an asset with different files")]
     return LocalFiles(document, checks)
 
 
 def _read(path: Path, client: Registry | None) -> AssetDocument | Check:
     try:
         if path.stat().st_size > LARGEST_DOCUMENT:
-            return Check("files", Outcome.OPEN, f"{path} is too large to be read")
+            return Check(CheckName.FILES, Outcome.OPEN, f"{path} is too large to be read")
         data = path.read_bytes()
         refuse_duplicate_keys(data)
         former = read_former(data)
         return decoding.decode(data, AssetDocument) if former is None else current_document(former, client)
     except PolyshareError as error:
-        return Check("files", Outcome.OPEN if isinstance(error, Undecided) else Outcome.REFUTED, error.message)
+        return Check(CheckName.FILES, Outcome.OPEN if isinstance(error, Undecided) else Outcome.REFUTED, error.message)
     except (OSError, msgspec.MsgspecError, ValueError, RecursionError) as error:
-        return Check("files", Outcome.OPEN, f"{path} can't be read: {error}")
+        return Check(CheckName.FILES, Outcome.OPEN, f"{path} can't be read: {error}")
 
 
 def _sha256(path: Path, progress: Progress) -> str:

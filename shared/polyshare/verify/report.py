@@ -30,6 +30,31 @@ class Outcome(enum.StrEnum):
     FAILED = REFUTED
 
 
+class CheckName(enum.StrEnum):
+    """The checks of a verification. Their values are part of a report's JSON, so they never change."""
+
+    FILES = "files"
+    CONTENT = "content"
+    DOCUMENT = "document"
+    RECORD = "record"
+    SIGNATURE = "signature"
+    CONTRACT = "contract"
+    BLOCK = "block"
+    NEWER_PROOF = "newer proof"
+    LEDGER = "ledger"
+    RESULT = "result"
+    REVOCATION = "revocation"
+    LINEAGE = "lineage"
+    SOURCES = "sources not revoked"
+    NEWEST = "newest"
+    REPRODUCED = "reproduced"
+    ALIAS = "alias"
+    ALIAS_SIGNED = "alias signed"
+    FRESH = "fresh"
+    SAME_CONTENT = "same content"
+    ASSET = "asset"  # of a disclosure
+
+
 @dataclass(frozen=True, slots=True)
 class Check:
     """The outcome of one check, or of a claim. A verification can succeed without those that are not `needed`."""
@@ -44,6 +69,10 @@ class Check:
         """The name for display."""
         return self.name
 
+    def is_named(self, *names: CheckName) -> bool:
+        """Whether this is one of these checks of the verifier."""
+        return self.name in names
+
 
 class FieldCheck(Check):
     """The check of a disclosed field. Its registrant chose the name, which must not pass for that of a claim."""
@@ -52,16 +81,26 @@ class FieldCheck(Check):
     def label(self) -> str:
         return f"field {self.name}"
 
+    def is_named(self, *names: CheckName) -> bool:
+        return False
+
 
 USED = "; the job used its content"  # in the details of the checks of a model's inputs
 DECLARED = " (declared at import, not proven)"  # in those of an imported model's sources
-SOURCES = "sources not revoked"
-ALIAS, ALIAS_SIGNED = "alias", "alias signed"
-FRESH = "fresh"
 _JOB_CLAIMS = {Kind.MODEL.label: "training", Kind.TRANSLATION.label: "agreement", Kind.EVALUATION.label: "scores"}
-_REGISTERED = ("document", "record", "contract", "block", "ledger")
-_RESULT = ("record", "block", "ledger", "result")
-_IDENTITY = ("files", "content", "document", "record", "contract", "block", "ledger", "result")
+_REGISTERED = (CheckName.DOCUMENT, CheckName.RECORD, CheckName.CONTRACT, CheckName.BLOCK, CheckName.LEDGER)
+_RESULT = (CheckName.RECORD, CheckName.BLOCK, CheckName.LEDGER, CheckName.RESULT)
+_IDENTITY = (CheckName.FILES, CheckName.CONTENT, *_REGISTERED)
+_SHOWN_AS_CLAIMS = (
+    CheckName.SOURCES,
+    CheckName.NEWEST,
+    CheckName.REPRODUCED,
+    CheckName.ALIAS,
+    CheckName.ALIAS_SIGNED,
+    CheckName.FRESH,
+    CheckName.SAME_CONTENT,
+    CheckName.NEWER_PROOF,
+)
 
 
 @dataclass(frozen=True)
@@ -87,8 +126,9 @@ class Report:
     @property
     def verdict(self) -> str:
         """verified, revoked (the asset or a source), mismatch, or undecided."""
-        if refuted := {check.label for check in self.checks if check.outcome == Outcome.REFUTED and check.needed}:
-            return "revoked" if refuted <= {"revocation", SOURCES} else "mismatch"
+        if refuted := [check for check in self.checks if check.outcome == Outcome.REFUTED and check.needed]:
+            are_revocations = all(check.is_named(CheckName.REVOCATION, CheckName.SOURCES) for check in refuted)
+            return "revoked" if are_revocations else "mismatch"
         if not self.checks or any(check.outcome == Outcome.OPEN and check.needed for check in self.checks):
             return "undecided"
         return "verified"
@@ -96,23 +136,26 @@ class Report:
     @property
     def summary(self) -> str:
         """The verdict in one line."""
-        refuted = {check.label for check in self.checks if check.outcome == Outcome.REFUTED}
         match self.verdict:
             case "mismatch":
                 return "NOT VERIFIED: a claim is refuted"
             case "undecided":
                 return "NOT VERIFIED: a claim could not be checked"
             case "revoked":
-                return "REVOKED" if "revocation" in refuted else "SOURCE REVOKED"
+                return "REVOKED" if _is_refuted(self, CheckName.REVOCATION) else "SOURCE REVOKED"
+        return f"VERIFIED: {'; '.join(self.reservations)}" if self.reservations else "VERIFIED"
+
+    @property
+    def reservations(self) -> list[str]:
+        """The limits of the verdict "verified", which the summary names."""
         limits = {
             "only the disclosed fields, as their registrant stated them": self.document is None,
             "only some of the asset's files": self.partial,
             "a source is revoked, which you allowed": bool(self.revoked_sources),
-            "a repetition contradicts it": "reproduced" in refuted,
-            "no newer proof was available": any(check.label == "newer proof" for check in self.checks),
+            "a repetition contradicts it": _is_refuted(self, CheckName.REPRODUCED),
+            "no newer proof was available": bool(_checks(self, CheckName.NEWER_PROOF)),
         }
-        found = "; ".join(text for text, applies in limits.items() if applies)
-        return f"VERIFIED: {found}" if found else "VERIFIED"
+        return [text for text, applies in limits.items() if applies]
 
     @property
     def notice(self) -> str:
@@ -184,19 +227,19 @@ def _claims(report: Report) -> Iterator[Check]:
         yield from report.checks
         return
     is_job = document.kind in _JOB_CLAIMS
-    files = _detail(report, "files") or "the files were not checked"
-    yield _claim(report, "identity", _IDENTITY if is_job else _IDENTITY[:-1], files)
+    files = _detail(report, CheckName.FILES) or "the files were not checked"
+    yield _claim(report, "identity", (*_IDENTITY, CheckName.RESULT) if is_job else _IDENTITY, files)
     at = minute(report.time or 0)
     yield _claim(report, "registered", _REGISTERED, f"by {at}")
     if migrated := migration(document):
         yield _claim(report, "migrated", _REGISTERED, migrated)
     yield from _origin(report, document)
     yield from _job_claims(report, document)
-    if any(check.name == "signature" for check in report.checks):
-        yield _claim(report, "signed", ("record", "signature"), _detail(report, "signature"))
-    yield _claim(report, "not revoked", ("block", "ledger", "revocation"), f"as of {at}")
-    for name in (SOURCES, "newest", "reproduced", ALIAS, ALIAS_SIGNED, FRESH, "same content", "newer proof"):
-        yield from (check for check in report.checks if check.name == name)
+    if _checks(report, CheckName.SIGNATURE):
+        yield _claim(report, "signed", (CheckName.RECORD, CheckName.SIGNATURE), _detail(report, CheckName.SIGNATURE))
+    yield _claim(report, "not revoked", (CheckName.BLOCK, CheckName.LEDGER, CheckName.REVOCATION), f"as of {at}")
+    for name in _SHOWN_AS_CLAIMS:
+        yield from _checks(report, name)
 
 
 def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
@@ -213,17 +256,25 @@ def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
         yield _claim(report, "scores", _RESULT, _scores(document))
 
 
-def _detail(report: Report, name: str) -> str:
-    return next((check.detail for check in report.checks if check.name == name), "")
+def _checks(report: Report, *names: CheckName) -> list[Check]:
+    return [check for check in report.checks if check.is_named(*names)]
 
 
-def _claim(report: Report, name: str, needs: tuple[str, ...], detail: str) -> Check:
+def _is_refuted(report: Report, name: CheckName) -> bool:
+    return any(check.outcome == Outcome.REFUTED for check in _checks(report, name))
+
+
+def _detail(report: Report, name: CheckName) -> str:
+    return next((check.detail for check in _checks(report, name)), "")
+
+
+def _claim(report: Report, name: str, needs: tuple[CheckName, ...], detail: str) -> Check:
     """A claim that is proven if all checks with these names are."""
-    checks = [check for check in report.checks if check.name in needs and check.needed]
+    checks = [check for check in _checks(report, *needs) if check.needed]
     for outcome in (Outcome.REFUTED, Outcome.OPEN):
         if found := next((check for check in checks if check.outcome == outcome), None):
             return Check(name, outcome, found.detail)
-    if missing := set(needs) - {check.name for check in report.checks}:
+    if missing := [need for need in needs if not _checks(report, need)]:
         return Check(name, Outcome.OPEN, f"not checked: {', '.join(sorted(missing))}")
     return Check(name, Outcome.PROVEN, detail)
 
@@ -234,8 +285,8 @@ def _unproven(claim: Check) -> Check:
 
 
 def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
-    needs = "record", "block", "ledger", "lineage"
-    sources = [check.detail.removesuffix(USED) for check in report.checks if check.name == "lineage"]
+    needs = CheckName.RECORD, CheckName.BLOCK, CheckName.LEDGER, CheckName.LINEAGE
+    sources = [check.detail.removesuffix(USED) for check in _checks(report, CheckName.LINEAGE)]
     if document.kind == Kind.IMPORTED_MODEL.label:
         yield _unproven(_claim(report, "made from", needs, "; ".join(sources)))
         return
@@ -255,11 +306,12 @@ def _agreement(report: Report, document: AssetDocument) -> Check:
     measured = _sealed(document.result)
     verdict = str(measured.get("agreement")).replace("_", " ")  # format 1 has underscores
     verdict = verdict.replace("agrees except", "agrees with exceptions (see certificate.json)")
-    if measured.get("test_data") == "generated inputs only":
+    has_real_rows = measured.get("test_data") != "generated inputs only"
+    if not has_real_rows:
         verdict = verdict.removesuffix(" on generated inputs") + " on generated inputs; no real row was compared"
     detail = f"{verdict}; the compared outputs differ by at most {measured.get('max_absolute_difference')}"
     claim = _claim(report, "agreement", _RESULT, detail if "agreement" in measured else "unknown")
-    return claim if verdict == "agrees" else _unproven(claim)
+    return claim if measured.get("agreement") == "agrees" and has_real_rows else _unproven(claim)
 
 
 def _scores(document: AssetDocument) -> str:

@@ -9,7 +9,7 @@ from polyshare.api import AssetDocument, RevokedDocument
 from polyshare.domain.assets import Kind
 from polyshare.ledger.record import Record, revocation_digest
 from polyshare.verify.lineage import Ancestor, Read
-from polyshare.verify.report import SOURCES, Check, Outcome
+from polyshare.verify.report import Check, CheckName, Outcome
 
 
 def revocations(address: bytes, record: Record, read: Read) -> dict[bytes, str]:
@@ -26,23 +26,23 @@ def check_revocation(
     stated = document.revoked
     if stated is not None and (words := digests.get(revocation_digest(stated.reason, stated.at))):
         day = time.strftime("%Y-%m-%d", time.gmtime(stated.at))
-        return Check("revocation", Outcome.REFUTED, f"{words} on {day}: {stated.reason}"), stated
+        return Check(CheckName.REVOCATION, Outcome.REFUTED, f"{words} on {day}: {stated.reason}"), stated
     if digests:
         detail = f"{next(iter(digests.values()))}; for the reason, run polyshare show {document.id}"
-        return Check("revocation", Outcome.REFUTED, detail), RevokedDocument("", 0, True)
+        return Check(CheckName.REVOCATION, Outcome.REFUTED, detail), RevokedDocument("", 0, True)
     if stated is not None:
-        return Check("revocation", Outcome.OPEN, "revoked, but not on the ledger yet"), stated
-    return Check("revocation", Outcome.PROVEN, f"not revoked as of block {block}"), None
+        return Check(CheckName.REVOCATION, Outcome.OPEN, "revoked, but not on the ledger yet"), stated
+    return Check(CheckName.REVOCATION, Outcome.PROVEN, f"not revoked as of block {block}"), None
 
 
 def check_sources(ancestors: Sequence[Ancestor], *, allow_revoked: bool) -> Iterator[Check]:
     """One check of all ancestors, if there are any."""
     if revoked := [one.name for one in ancestors if any(one.state.revocation)]:
-        yield Check(SOURCES, Outcome.REFUTED, f"REVOKED: {', '.join(revoked)}", needed=not allow_revoked)
+        yield Check(CheckName.SOURCES, Outcome.REFUTED, f"REVOKED: {', '.join(revoked)}", needed=not allow_revoked)
     elif pending := [one.name for one in ancestors if one.is_revoked]:
         detail = f"revoked, but not on the ledger yet: {', '.join(pending)}"
-        yield Check(SOURCES, Outcome.OPEN, detail, needed=not allow_revoked)
+        yield Check(CheckName.SOURCES, Outcome.OPEN, detail, needed=not allow_revoked)
     elif any(isinstance(one.record, str) for one in ancestors):
-        yield Check(SOURCES, Outcome.OPEN, "some sources could not be checked")
+        yield Check(CheckName.SOURCES, Outcome.OPEN, "some sources could not be checked")
     elif ancestors:
-        yield Check(SOURCES, Outcome.PROVEN, f"{len(ancestors)} checked")
+        yield Check(CheckName.SOURCES, Outcome.PROVEN, f"{len(ancestors)} checked")

@@ -23,7 +23,7 @@ from polyshare.verify.document import check_content, content_of, manifest_of, se
 from polyshare.verify.lineage import Read, ancestors_of, check_lineage
 from polyshare.verify.migrated import migration
 from polyshare.verify.proof import ProvenState
-from polyshare.verify.report import ALIAS, Check, Outcome
+from polyshare.verify.report import Check, CheckName, Outcome
 from polyshare.verify.revocation import check_revocation, check_sources, revocations
 from polyshare.verify.signature import describe_signer
 from polyshare.verify.versions import check_newest
@@ -46,14 +46,14 @@ class Steps:
         try:
             self._packed = Record.decode(_kind(self.document.kind).definition, bytes.fromhex(self.document.record))
         except (Invalid, ValueError) as error:
-            self.add("record", Outcome.REFUTED, f"the document's record is malformed: {error}")
+            self.add(CheckName.RECORD, Outcome.REFUTED, f"the document's record is malformed: {error}")
             return False
-        self._guard("content", self._content)
-        self._guard("document", lambda: self._claims(self._packed))
-        self._guard("record", lambda: self._record(self._packed))
+        self._guard(CheckName.CONTENT, self._content)
+        self._guard(CheckName.DOCUMENT, lambda: self._claims(self._packed))
+        self._guard(CheckName.RECORD, lambda: self._record(self._packed))
         if _kind(self.document.kind) not in (Kind.TRANSLATION, Kind.EVALUATION):  # nobody else makes their files
-            self._guard("signature", self._signature)
-        self._guard(ALIAS, self._move)
+            self._guard(CheckName.SIGNATURE, self._signature)
+        self._guard(CheckName.ALIAS, self._move)
         return self._contract(self._packed)
 
     def check_ledger(self, read: Read) -> bool:
@@ -63,7 +63,7 @@ class Steps:
             state = read(self._address)
             if self._ledger(state):
                 if self._packed.kind.is_made_by_job:
-                    self._guard("result", lambda: self._result(state))
+                    self._guard(CheckName.RESULT, lambda: self._result(state))
                 digests = revocations(self._address, self._packed, read)
                 check, self.revoked = check_revocation(self.document, digests, state.block)
                 self.checks.append(check)
@@ -73,15 +73,15 @@ class Steps:
                 self.revoked_sources = tuple(one.name for one in ancestors if one.is_revoked)
                 return True
         except Unavailable as error:
-            self.add("ledger", Outcome.OPEN, error.message)
+            self.add(CheckName.LEDGER, Outcome.OPEN, error.message)
         except (Invalid, Mismatch) as error:
-            self.add("ledger", Outcome.REFUTED, f"the proof is malformed: {error.message}")
+            self.add(CheckName.LEDGER, Outcome.REFUTED, f"the proof is malformed: {error.message}")
         return False
 
     def check_since(self, state: ProvenState, time: int) -> None:
         """Step 11. `time` is that of the proof."""
-        self._guard("newest", lambda: self._newest(state))
-        self._guard("reproduced", lambda: self._reproduced(state))
+        self._guard(CheckName.NEWEST, lambda: self._newest(state))
+        self._guard(CheckName.REPRODUCED, lambda: self._reproduced(state))
         self._alias(state, time)
 
     def count_revocations(self, read: Read) -> tuple[int, int]:
@@ -93,7 +93,7 @@ class Steps:
             sources = sum(one.is_revoked for one in ancestors_of(self._packed, self.pinned, read))
         return own, sources
 
-    def add(self, name: str, outcome: Outcome, detail: str, *, needed: bool = True) -> None:
+    def add(self, name: CheckName, outcome: Outcome, detail: str, *, needed: bool = True) -> None:
         self.checks.append(Check(name, outcome, detail, needed))
 
     # 2
@@ -102,7 +102,7 @@ class Steps:
         content = content_of(document)
         if content is None:
             self.add(
-                "content",
+                CheckName.CONTENT,
                 Outcome.OPEN,
                 f"the {document.kind.replace('_', ' ')} has no content yet: its state is {document.state}",
             )
@@ -110,7 +110,7 @@ class Steps:
         check_content(content)
         if content.total is not None and sealed_count(document) not in (None, content.total):
             raise Mismatch("its number of files differs from the sealed metadata")
-        self.add("content", Outcome.PROVEN, f"the files belong to content root {content.root[:16]}…")
+        self.add(CheckName.CONTENT, Outcome.PROVEN, f"the files belong to content root {content.root[:16]}…")
 
     # 3
     def _claims(self, record: Record) -> None:
@@ -119,7 +119,7 @@ class Steps:
         if found := [name for name in foreign if getattr(document, name) is not None]:
             # Nothing on the ledger vouches for these, so they could bring other files with them.
             detail = f"a {record.kind.label.replace('_', ' ')} has no {' and no '.join(found)}"
-            self.add("document", Outcome.REFUTED, detail)
+            self.add(CheckName.DOCUMENT, Outcome.REFUTED, detail)
             return
         sealed = Metadata.from_json(document.metadata).values()
         shown = {
@@ -135,34 +135,40 @@ class Steps:
         if document.source and not (document.request and document.request.request.get("source") == self._source_root()):
             wrong.append("source")
         if wrong:
-            self.add("document", Outcome.REFUTED, f"these fields differ from the sealed metadata: {', '.join(wrong)}")
+            self.add(
+                CheckName.DOCUMENT, Outcome.REFUTED, f"these fields differ from the sealed metadata: {', '.join(wrong)}"
+            )
         else:
-            self.add("document", Outcome.PROVEN, "name, version, organisation and registrant match the sealed metadata")
+            self.add(
+                CheckName.DOCUMENT,
+                Outcome.PROVEN,
+                "name, version, organisation and registrant match the sealed metadata",
+            )
 
     # 4
     def _record(self, record: Record) -> None:
         document = self.document
         if Metadata.from_json(document.metadata).root != record.metadata_root:
-            self.add("record", Outcome.REFUTED, "the metadata does not match the record")
+            self.add(CheckName.RECORD, Outcome.REFUTED, "the metadata does not match the record")
         elif document.request is not None:
             root = request_root(document.request.request)
             environment = str(document.request.request.get("environment", "")).rpartition(":")[2]
             if commitment(bytes.fromhex(document.request.salt), root) != record.commitment:
-                self.add("record", Outcome.REFUTED, "the job's request does not match the record")
+                self.add(CheckName.RECORD, Outcome.REFUTED, "the job's request does not match the record")
             elif environment != (record.environment or b"").hex():
-                self.add("record", Outcome.REFUTED, "the job's environment does not match the record")
+                self.add(CheckName.RECORD, Outcome.REFUTED, "the job's environment does not match the record")
             else:
                 detail = "the metadata and the job's inputs, environment and parameters match the record"
-                self.add("record", Outcome.PROVEN, detail)
+                self.add(CheckName.RECORD, Outcome.PROVEN, detail)
         elif document.content is not None:
             content = document.content
             if commitment(bytes.fromhex(content.salt), bytes.fromhex(content.root)) != record.commitment:
-                self.add("record", Outcome.REFUTED, "the content does not match the record")
+                self.add(CheckName.RECORD, Outcome.REFUTED, "the content does not match the record")
             else:
-                self.add("record", Outcome.PROVEN, "content and metadata match the record")
+                self.add(CheckName.RECORD, Outcome.PROVEN, "content and metadata match the record")
         else:
             self.add(
-                "record",
+                CheckName.RECORD,
                 Outcome.OPEN,
                 "the asset was erased: without its salt, files can't be compared with the record",
             )
@@ -173,10 +179,10 @@ class Steps:
         key = signed_by(self.document)
         if key is None:
             if signers:
-                self.add("signature", Outcome.OPEN, "no registrant signed it")
+                self.add(CheckName.SIGNATURE, Outcome.OPEN, "no registrant signed it")
             return
         is_accepted, signer = describe_signer(key, signers)
-        self.add("signature", Outcome.PROVEN if is_accepted else Outcome.OPEN, signer)
+        self.add(CheckName.SIGNATURE, Outcome.PROVEN if is_accepted else Outcome.OPEN, signer)
 
     def _move(self) -> None:
         if self.document.alias is not None:
@@ -188,24 +194,28 @@ class Steps:
         document, pinned = self.document, self.pinned
         if pinned is None:
             detail = "your profile pins no ledger: pin the one you trust with polyshare trust pin"
-            self.add("contract", Outcome.OPEN, detail)
+            self.add(CheckName.CONTRACT, Outcome.OPEN, detail)
             return False
         if bytes.fromhex(document.chain.registry[2:]) != pinned.registry or document.chain.chain_id != pinned.chain_id:
             ledger = f"chain {document.chain.chain_id}, registry {document.chain.registry}"
             if migration(document):
                 ledger += "; if your registry was upgraded, run polyshare trust pin FILE with its new trust root"
-            self.add("contract", Outcome.REFUTED, f"the asset is on a ledger that your profile does not pin: {ledger}")
+            self.add(
+                CheckName.CONTRACT,
+                Outcome.REFUTED,
+                f"the asset is on a ledger that your profile does not pin: {ledger}",
+            )
             return False
         try:
             address = asset_address(pinned, record.kind, record.encode())
         except Invalid as error:  # the pinned ledger is from an older release
-            self.add("contract", Outcome.OPEN, error.message)
+            self.add(CheckName.CONTRACT, Outcome.OPEN, error.message)
             return False
         if address.hex() != document.address[2:].lower():
             detail = f"the record's contract address is 0x{address.hex()}, not {document.address}"
-            self.add("contract", Outcome.REFUTED, detail)
+            self.add(CheckName.CONTRACT, Outcome.REFUTED, detail)
             return False
-        self.add("contract", Outcome.PROVEN, f"the record's contract address is {document.address}")
+        self.add(CheckName.CONTRACT, Outcome.PROVEN, f"the record's contract address is {document.address}")
         return True
 
     # 7
@@ -214,21 +224,23 @@ class Steps:
         record = bytes.fromhex(self.document.record)
         expected = clone_code(self.pinned.definitions[self._packed.kind], record)
         if not state.code:
-            self.add("ledger", Outcome.OPEN, "the asset is not on the ledger yet")
+            self.add(CheckName.LEDGER, Outcome.OPEN, "the asset is not on the ledger yet")
         elif state.code != expected:
-            self.add("ledger", Outcome.REFUTED, f"the contract at {self.document.address} holds a different record")
+            self.add(
+                CheckName.LEDGER, Outcome.REFUTED, f"the contract at {self.document.address} holds a different record"
+            )
         else:
-            self.add("ledger", Outcome.PROVEN, f"the record is on the ledger, as of block {state.block}")
+            self.add(CheckName.LEDGER, Outcome.PROVEN, f"the record is on the ledger, as of block {state.block}")
         return state.code == expected
 
     # 8
     def _result(self, state: AssetState) -> None:
         result = self.document.result
         if result is None:
-            self.add("result", Outcome.OPEN, f"the job has no result yet: its state is {self.document.state}")
+            self.add(CheckName.RESULT, Outcome.OPEN, f"the job has no result yet: its state is {self.document.state}")
             return
         if sha256(rfc8785.dumps(result.run)).hexdigest() != result.provenance:
-            self.add("result", Outcome.REFUTED, "the run record does not match the result")
+            self.add(CheckName.RESULT, Outcome.REFUTED, "the run record does not match the result")
             return
         expected = result_digest(
             result.outcome,
@@ -237,13 +249,13 @@ class Steps:
             bytes.fromhex(result.provenance),
         )
         if not any(state.result):
-            self.add("result", Outcome.OPEN, "the result is not on the ledger yet")
+            self.add(CheckName.RESULT, Outcome.OPEN, "the result is not on the ledger yet")
         elif state.result != expected:
-            self.add("result", Outcome.REFUTED, "the result does not match the ledger")
+            self.add(CheckName.RESULT, Outcome.REFUTED, "the result does not match the ledger")
         elif result.outcome == FAILED:
-            self.add("result", Outcome.PROVEN, "the job failed, according to the ledger")
+            self.add(CheckName.RESULT, Outcome.PROVEN, "the job failed, according to the ledger")
         else:
-            self.add("result", Outcome.PROVEN, "files, run record and result metadata match the ledger")
+            self.add(CheckName.RESULT, Outcome.PROVEN, "files, run record and result metadata match the ledger")
 
     # 11
     def _newest(self, state: ProvenState) -> None:
@@ -258,7 +270,7 @@ class Steps:
 
     def _alias(self, state: ProvenState, time: int) -> None:
         assert self.pinned is not None
-        is_forged = any(check.name == ALIAS for check in self.checks)
+        is_forged = any(check.is_named(CheckName.ALIAS) for check in self.checks)
         if self.document.alias is not None and not is_forged:
             self.checks.append(check_alias(self.document.alias.move, state, self.pinned, time))
 
@@ -269,7 +281,7 @@ class Steps:
     def _source_root(self) -> str:
         return manifest_of(self.document.source).content_root.hex()
 
-    def _guard(self, name: str, step: Callable[[], None]) -> None:
+    def _guard(self, name: CheckName, step: Callable[[], None]) -> None:
         """Run a step. It fails if the document is malformed."""
         try:
             step()

@@ -14,7 +14,7 @@ from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import FAILED, SCHEMA, record_of
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState
-from polyshare.verify.report import Check, Outcome
+from polyshare.verify.report import Check, CheckName, Outcome
 
 _MAX_VERSIONS = 100
 
@@ -31,11 +31,11 @@ def check_newest(document: AssetDocument, state: ProvenState, pinned: TrustRoot)
         except (Invalid, Mismatch):  # the proof ends here; a dataset gets its record only when it is complete
             usable = True if document.kind == Kind.DATASET.label else None
         if usable:
-            return Check("newest", Outcome.REFUTED, f"there is a newer version, 0x{at.hex()}", needed=False)
+            return Check(CheckName.NEWEST, Outcome.REFUTED, f"there is a newer version, 0x{at.hex()}", needed=False)
         detail = f"the proof doesn't show whether the newer version 0x{at.hex()} is usable"
-        return Check("newest", Outcome.OPEN, detail, needed=False)
+        return Check(CheckName.NEWEST, Outcome.OPEN, detail, needed=False)
     detail = "no newer version" + (f", except {skipped} failed, unfinished or revoked" if skipped else "")
-    return Check("newest", Outcome.PROVEN, detail, needed=False)
+    return Check(CheckName.NEWEST, Outcome.PROVEN, detail, needed=False)
 
 
 def outcome_nodes(

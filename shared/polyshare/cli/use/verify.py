@@ -225,7 +225,7 @@ def _answer(out: Output, report: Report, first_use: bool) -> int:
 def _colour(report: Report) -> str:
     if report.exit_code == 1:
         return "red"
-    return "green" if report.summary == "VERIFIED" else "yellow"
+    return "yellow" if report.exit_code or report.reservations else "green"
 
 
 def _print_report(report: Report) -> None:

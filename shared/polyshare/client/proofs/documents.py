@@ -16,7 +16,7 @@ from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable, Undecide
 from polyshare.verify import Check, LocalFiles, Outcome, Report, verify_document
 from polyshare.verify.document import content_of
 from polyshare.verify.freshness import with_freshness
-from polyshare.verify.report import ALIAS, ALIAS_SIGNED, FRESH
+from polyshare.verify.report import CheckName
 from polyshare.waiting import polls
 
 _ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof
@@ -63,7 +63,7 @@ def _check_alias(connection: Connection, ref: str, max_age: float | None) -> tup
         if memory is not None:
             memory.check_not_older(document)
         report = _verify(connection, document, max_age)
-        claim = next((one for one in report.checks if one.name == ALIAS), None)
+        claim = next((check for check in report.checks if check.is_named(CheckName.ALIAS)), None)
         if claim is None or claim.outcome != Outcome.REFUTED:
             break
         document = _resolve_again(connection, ref, document, claim, end)
@@ -104,7 +104,7 @@ def _without_alias(ref: str, report: Report, max_age: float | None) -> Report:
     detail = f"only the registry says that {ref} points to this version"
     if max_age is not None:
         raise Undecided(f"{detail}: it sent no proof of the alias, as releases before format 4 do")
-    return replace(report, checks=(*report.checks, Check(ALIAS, Outcome.OPEN, detail, needed=False)))
+    return replace(report, checks=(*report.checks, Check(CheckName.ALIAS, Outcome.OPEN, detail, needed=False)))
 
 
 def _verify(connection: Connection, document: AssetDocument, max_age: float | None) -> Report:
@@ -155,23 +155,23 @@ def _require_all_files(document: AssetDocument) -> None:
 
 
 def _require_not_refuted(document: AssetDocument, report: Report) -> None:
-    for one in report.checks:
-        if one.outcome == "refuted" and one.needed and one.name != "revocation":
-            raise Mismatch(f"nothing was fetched: the registry's document of {document.id} is wrong: {one.detail}")
+    for check in report.checks:
+        if check.outcome == Outcome.REFUTED and check.needed and not check.is_named(CheckName.REVOCATION):
+            raise Mismatch(f"nothing was fetched: the registry's document of {document.id} is wrong: {check.detail}")
 
 
 def _require_proven(document: AssetDocument, report: Report) -> None:
-    needed = {"ledger", "result"} if document.result else {"ledger"}
-    if needed <= {one.name for one in report.checks if one.outcome == "proven"}:
+    needed = {CheckName.LEDGER, CheckName.RESULT} if document.result else {CheckName.LEDGER}
+    if needed <= {check.name for check in report.checks if check.outcome == Outcome.PROVEN}:
         return
     raise _not_proven(document.id, report)
 
 
 def _require_fresh(document: AssetDocument, report: Report) -> None:
-    for one in report.checks:
-        if one.name == FRESH and one.outcome != Outcome.PROVEN:
+    for check in report.checks:
+        if check.is_named(CheckName.FRESH) and check.outcome != Outcome.PROVEN:
             cause = "" if report.time is not None else f" ({_open_reason(report)})"
-            raise Undecided(f"the current state of {document.id} is unknown: {one.detail}{cause}")
+            raise Undecided(f"the current state of {document.id} is unknown: {check.detail}{cause}")
 
 
 def _not_proven(subject: str, report: Report) -> Conflict:
@@ -179,6 +179,6 @@ def _not_proven(subject: str, report: Report) -> Conflict:
 
 
 def _open_reason(report: Report) -> str:
-    unrelated = "content", "signature", ALIAS_SIGNED
+    unrelated = CheckName.CONTENT, CheckName.SIGNATURE, CheckName.ALIAS_SIGNED
     reasons = (one.detail for one in report.checks if one.outcome == "open" and one.name not in unrelated)
     return next(reasons, "the registry sent no proof")

@@ -28,7 +28,7 @@ from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
 from polyshare.operations.uploads.damage import Blob
 from polyshare.ports import AssetState
-from polyshare.verify.report import SOURCES, Outcome
+from polyshare.verify.report import CheckName, Outcome
 from polyshare.verify.steps import Steps
 
 _THREADS = 4
@@ -36,7 +36,7 @@ _PAGE = 500  # rows
 _REGISTERED = assets.c.record.is_not(None) & assets.c.state.not_in(UNACKNOWLEDGED)
 _LIVE_FILES = sa.select(files).join(assets, assets.c.id == files.c.asset).where(_REGISTERED, assets.c.erased.is_(None))
 # A revocation is intended, a wrong signature is its registrant's fault, and an ancestor gets a check of its own.
-_NO_DAMAGE = ("revocation", SOURCES, "signature", "lineage")
+_NO_DAMAGE = (CheckName.REVOCATION, CheckName.SOURCES, CheckName.SIGNATURE, CheckName.LINEAGE)
 
 
 class Damage(msgspec.Struct, frozen=True):
