@@ -16,7 +16,7 @@ from data import Refused
 
 from polyshare.data import scores
 from polyshare.data.positive import positive_class
-from polyshare.data.report import Report, counted, listed
+from polyshare.data.report import Report, Topic, counted, listed
 from polyshare.data.scores import Answers, ClassScores, Finds, Previous
 from polyshare.data.training.folds import Fold, with_every_class
 from polyshare.data.training.rows import Encoded, Rows
@@ -62,7 +62,7 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
     """The model, which is that of the last call of `fit`, and its metrics. Adds the scores to the report."""
     found: dict[str, Answers] = {}
     if rows.validation is not None:
-        rows.report.add("validation", f"the {counted(len(rows.validation.y), 'row')} of the validation files")
+        rows.report.add(Topic.VALIDATION, f"the {counted(len(rows.validation.y), 'row')} of the validation files")
         final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows)))
         found["validation"] = _answers(final, rows.train, rows.validation, rows)
     elif stops_early or rows.test is None:
@@ -97,7 +97,7 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
     folds = _folds(rows)
     if not folds:
         why = "there are too few rows, times or groups" if rows.split.holds_out else rows.split.reason
-        rows.report.add("validation", f"none; {why}")
+        rows.report.add(Topic.VALIDATION, f"none; {why}")
         return fit(Attempt(rows.train)), {}
     parts, rounds = [], []
     for at, fold in enumerate(folds):
@@ -113,7 +113,7 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
         parts.append(_answers(fitted, trained if rows.split.time else rows.train, held_out, rows))
         rounds.append(fitted.rounds)
     del trained, held_out
-    rows.report.add("validation", rows.split.describe(folds))
+    rows.report.add(Topic.VALIDATION, rows.split.describe(folds))
     _check_steadiness(parts, folds, rows)
     if data.base() and rows.test is None:
         rows.report.warn(
@@ -182,7 +182,7 @@ def _report_score(split: str, answers: Answers, report: Report) -> None:
     shown = _with_baselines(found, _TITLES)
     baseline = "the most frequent class" if answers.classifies else "the mean"
     report.add(
-        "score", f"{', '.join(shown)} on {counted(len(answers.true), f'{split} row')}; the baseline is {baseline}"
+        Topic.SCORE, f"{', '.join(shown)} on {counted(len(answers.true), f'{split} row')}; the baseline is {baseline}"
     )
     if len(np.unique(answers.true)) == 1:
         report.warn(f"all {split} rows have the same target, so their score says little")
@@ -200,11 +200,11 @@ def _report_classes(split: str, answers: Answers, report: Report) -> None:
         meaning = "ROC AUC and average precision are means over the classes"
         if answers.positive is not None:
             meaning = f"the positive class is {_named(answers.positive)}"
-        report.add("score", f"{', '.join(shown)} on the {split} rows; {meaning}")
+        report.add(Topic.SCORE, f"{', '.join(shown)} on the {split} rows; {meaning}")
     each = {label: Finds.of(answers.predicted, answers.true, label).metrics() for label in np.unique(answers.true)}
     worst_first = sorted(each, key=lambda label: each[label]["recall"])
     pairs = (f"{_named(label)} {each[label]['recall']:.3f} / {each[label]['precision']:.3f}" for label in worst_first)
-    report.add("score", f"recall / precision on the {split} rows: {listed(pairs, _SHOWN_CLASSES)}")
+    report.add(Topic.SCORE, f"recall / precision on the {split} rows: {listed(pairs, _SHOWN_CLASSES)}")
 
 
 def _report_previous(split: str, answers: Answers, rows: Encoded) -> None:
@@ -216,7 +216,7 @@ def _report_previous(split: str, answers: Answers, rows: Encoded) -> None:
     group = " and ".join(map(repr, group_columns(rows.rules.get("series", {}))))
     value = f"the previous value of the same {group}" if group else "the previous value"
     count = counted(len(repeated.true), f"{split} row")
-    rows.report.add("score", f"repeating {value} gets {', '.join(shown)} on {count}")
+    rows.report.add(Topic.SCORE, f"repeating {value} gets {', '.join(shown)} on {count}")
     if answers.beats_baseline() and answers.loses_to_previous():
         rows.report.warn(
             f"on the {split} rows, the model is no better than repeating {value}. If that value is known at the time "

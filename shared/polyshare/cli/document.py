@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.cli.output import echo, fields, heading, label, style, when
+from polyshare.data.report import Line
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.inheritance import stated
 from polyshare.domain.metadata import Metadata, Scalar
@@ -63,12 +64,11 @@ def _own_metadata(document: AssetDocument) -> dict[str, Scalar]:
     return {name: value for name, value in own.items() if name not in of_request}
 
 
-def print_data_report(lines: Sequence[str]) -> None:
-    """Print the reader's lines `topic: text`, if there are any."""
+def print_data_report(lines: Sequence[Line]) -> None:
+    """Print the lines of the reader's report, if there are any."""
     if lines:
         heading("how the data were read")
-        parts = (line.partition(": ") for line in lines)
-        fields([(topic, style(text, fg="yellow") if topic == "warning" else text) for topic, _, text in parts])
+        fields([(line.topic, style(line.text, fg="yellow") if line.is_warning else line.text) for line in lines])
 
 
 def print_lineage(relatives: Sequence[Relative], address: str) -> None:

@@ -15,7 +15,7 @@ from polyshare.data.files import charsets, formats, parts, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import LAYOUT, Options
-from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.report import Report, Topic, Unreadable, counted, listed
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 
@@ -258,7 +258,7 @@ class Reader:
     def _ignore(self, table: Table, known: Sequence[str]) -> None:
         found = set(map(table.find, [*known, self.target or "", *self.targets]))
         if others := [repr(name) for name in table.columns if name not in found]:
-            self.report.add("left out", f"column {listed(others)} of {table.file}, which the model doesn't use")
+            self.report.add(Topic.LEFT_OUT, f"column {listed(others)} of {table.file}, which the model doesn't use")
 
     def _json(self, source: Source) -> dict[str, np.ndarray] | None:
         """The arrays in a JSON document; None if it is a table."""

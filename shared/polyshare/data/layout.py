@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import Report, Topic, Unreadable, listed
 
 REVISION = 2  # of these rules, which a training records
 _JOINED_SINCE = 2  # the first revision that knows names such as datatest.txt
@@ -135,7 +135,7 @@ def _without_copies(sources: list[Source], report: Report) -> list[Source]:
         place = [folder for folder in one.folders if folder.lower() != one.stem]
         original = originals.setdefault((split_of(one), *place, one.stem), one)
         if original is not one:
-            report.add("unused", f"{one.name} is taken for a copy of {original.name} (--param files=…)")
+            report.add(Topic.UNUSED, f"{one.name} is taken for a copy of {original.name} (--param files=…)")
             kept.remove(one)
     return kept
 

@@ -19,7 +19,7 @@ from polyshare.data.cells import numbers
 from polyshare.data.files import formats, header, sources
 from polyshare.data.inputs import Reader
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import Line, Report, Topic, Unreadable
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 
@@ -79,7 +79,7 @@ def main() -> None:
         try:
             found = excerpt(**request)
         except Unreadable as error:
-            found = {"file": request["name"], "notices": [f"warning: {error}"]}
+            found = {"file": request["name"], "notices": [str(Line(Topic.WARNING, str(error)))]}
         print(json.dumps(found), flush=True)
 
 

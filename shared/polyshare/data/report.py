@@ -6,11 +6,45 @@ codes such as -999, and no other cell.
 
 from __future__ import annotations
 
+import enum
 import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
-_TOPICS = ("rows", "files", "target", "features", "left out", "unused", "notice", "validation", "score", "warning")
+
+class Topic(enum.StrEnum):
+    """The topics of a report, in the order of its lines. Their values are stored, so they never change."""
+
+    ROWS = "rows"
+    FILES = "files"
+    TARGET = "target"
+    FEATURES = "features"
+    LEFT_OUT = "left out"
+    UNUSED = "unused"
+    NOTICE = "notice"
+    VALIDATION = "validation"
+    SCORE = "score"
+    WARNING = "warning"
+
+
+class Line(NamedTuple):
+    """A line of a report. It is stored and sent as `topic: text`."""
+
+    topic: str  # a Topic, unless the user's own code wrote the line
+    text: str
+
+    @classmethod
+    def parse(cls, line: str) -> Line:
+        topic, _, text = line.partition(": ")
+        return cls(topic, text)
+
+    @property
+    def is_warning(self) -> bool:
+        return self.topic == Topic.WARNING
+
+    def __str__(self) -> str:
+        return f"{self.topic}: {self.text}"
 
 
 class Refused(ValueError):
@@ -28,30 +62,33 @@ class Unreadable(Refused):
 class Report:
     """Lines for the user about how data were read, each with a topic."""
 
-    lines: dict[tuple[str, str], None] = field(default_factory=dict)
+    lines: dict[Line, None] = field(default_factory=dict)
 
-    def add(self, topic: str, text: str) -> None:
-        self.lines[topic, " ".join(_encodable(text).split())] = None
+    def add(self, topic: Topic, text: str) -> None:
+        self.lines[Line(topic, " ".join(_encodable(text).split()))] = None
 
     def notice(self, text: str) -> None:
-        self.add("notice", text)
+        self.add(Topic.NOTICE, text)
 
     def warn(self, text: str) -> None:
-        self.add("warning", text)
+        self.add(Topic.WARNING, text)
 
     def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
         """Add a notice such as `3 missing values; first in …`. `about` identifies its subject, such as a column."""
         self.notice(f"{counted(count, noun)}{detail}; first in {place}")
 
+    def texts(self, topic: Topic) -> list[str]:
+        return [line.text for line in self.lines if line.topic == topic]
+
     def text(self, most: int = 15) -> list[str]:
         """Lines `topic: text`, at most `most` per topic. Warnings come last."""
         found = []
-        for topic in _TOPICS:
-            texts = [text for one, text in self.lines if one == topic]
-            found += [f"{topic}: {text}" for text in texts[:most]]
+        for topic in Topic:
+            texts = self.texts(topic)
+            found += [Line(topic, text) for text in texts[:most]]
             if len(texts) > most:
-                found.append(f"{topic}: and {len(texts) - most:,} more")
-        return found
+                found.append(Line(topic, f"and {len(texts) - most:,} more"))
+        return [str(line) for line in found]
 
 
 @dataclass

@@ -11,7 +11,7 @@ from polyshare.data import layout
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader, takes_images
-from polyshare.data.report import Refused, Report, listed
+from polyshare.data.report import Refused, Report, Topic, listed
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Given:
         if any(one.suffix in layout.IMAGES for one in found):
             require(["PIL"])
         if unused := sorted(one.name for one in set(self.files) - set(found)):
-            reader.report.add("unused", listed(unused))
+            reader.report.add(Topic.UNUSED, listed(unused))
         return found
 
 

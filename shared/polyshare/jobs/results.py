@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from polyshare.data.report import Line, Topic
 from polyshare.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
 from polyshare.domain.metrics import as_field, flatten
 from polyshare.domain.selection import few
@@ -32,7 +33,7 @@ def metadata(layout: Layout) -> dict[str, Any]:
         lines = [printable(line)[:1000] for line in report.decode(errors="replace").splitlines()[:200]]
         lines = _with_shadowed(layout, lines)
         while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
-            lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = ["notice: the log has more lines"]
+            lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = [str(Line(Topic.NOTICE, "the log has more lines"))]
         fields[DATA_REPORT] = "\n".join(lines)
     with suppress(Invalid):  # a translation reports an invalid signature
         signature = _object(layout.model, "signature.json", _MAX_SIGNATURE)
@@ -48,7 +49,8 @@ def note_shadowed(layout: Layout, paths: list[str]) -> None:
     """Remember the files of the dataset that the training doesn't get, and so can't name in its report on the data."""
     if paths:
         names = few([printable(path)[:80] for path in paths], 8)
-        (layout.work / _SHADOWED).write_text(f"unused: {names}, replaced by the same path in train/", "utf-8")
+        line = Line(Topic.UNUSED, f"{names}, replaced by the same path in train/")
+        (layout.work / _SHADOWED).write_text(str(line), "utf-8")
 
 
 def keep_evaluation(layout: Layout, report: Path) -> None:
@@ -77,7 +79,8 @@ def _with_shadowed(layout: Layout, report: list[str]) -> list[str]:
     noted = layout.work / _SHADOWED
     if not noted.is_file():
         return report
-    at = next((at for at, line in enumerate(report) if line.startswith(("notice:", "warning:"))), len(report))
+    topics = [Line.parse(line).topic for line in report]
+    at = next((at for at, topic in enumerate(topics) if topic in (Topic.NOTICE, Topic.WARNING)), len(report))
     return [*report[:at], noted.read_text("utf-8"), *report[at:]]
 
 

@@ -10,6 +10,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from starlette.requests import Request
 from starlette.responses import Response
 
+from polyshare.data.report import Line
 from polyshare.domain.assets import ANONYMOUS, reference_of
 from polyshare.domain.scores import show_ranks, show_score
 from polyshare.domain.sizes import show_bytes
@@ -107,6 +108,7 @@ def _templates() -> Environment:
         "label": formats.label,
         "ranks": show_ranks,
         "reference": reference_of,
+        "report_line": Line.parse,
         "rounded": show_score,
         "size": show_bytes,
     }

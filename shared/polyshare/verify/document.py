@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof
+from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import reference_of
 from polyshare.domain.hashing import Digest
 from polyshare.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
@@ -165,7 +166,7 @@ def facts(document: AssetDocument) -> dict[str, Any]:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
     hidden = (FIELD, DATA_REPORT) if document.result else (FIELD,)
-    if rows := scored_on(document):
+    if rows := data_report(document).scored_on():
         found[_SCORED_ON] = rows
     shown = [name for name in sorted(sealed) if name not in hidden and not name.startswith(CLASS)]
     return found | {name.replace("_", " "): sealed[name] for name in shown}
@@ -179,18 +180,6 @@ def side_by_side(columns: Sequence[Mapping[str, Any]]) -> list[tuple[str, list[A
     if scores := [name for name in shown if name.startswith("metric ")]:
         shown |= {_SCORED_ON, *(f"{name} baseline" for name in scores)}
     return [(name, values) for name, values in rows.items() if name in shown]
-
-
-def scored_on(document: AssetDocument) -> str:
-    """The rows on which a built-in trainer measured a model; empty if it doesn't say."""
-    found = []
-    for line in data_report(document):
-        topic, _, text = line.partition(": ")
-        if topic == "validation" and not text.startswith("none"):
-            found.append(f"validation: {text.rpartition('; ')[0] or text}")
-        if topic == "rows" and text.endswith(" test"):
-            found.append(f"test: the {text.split()[-2]} rows of the test files")
-    return "; ".join(found)
 
 
 def job_request_of(document: AssetDocument) -> JobRequest | None:
@@ -220,10 +209,10 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
     }
 
 
-def data_report(document: AssetDocument) -> list[str]:
-    """How a training read its data, in lines `topic: text`."""
+def data_report(document: AssetDocument) -> StoredReport:
+    """How a training read its data. The report of other assets is empty."""
     sealed = Metadata.from_json(document.result.metadata).values() if document.result else {}
-    return str(sealed.get(DATA_REPORT, "")).splitlines()
+    return StoredReport(str(sealed.get(DATA_REPORT, "")))
 
 
 def _entry(file: FileDocument) -> Entry:

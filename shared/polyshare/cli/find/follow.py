@@ -62,8 +62,8 @@ def _print_result(document: AssetDocument) -> None:
         return
     if warning := facts(document).get("warnings"):
         warn(warning)
-    if report := data_report(document):
-        print_data_report(report)
+    if lines := data_report(document).lines:
+        print_data_report(lines)
         echo()
 
 

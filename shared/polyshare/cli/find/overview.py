@@ -11,6 +11,7 @@ from polyshare.cli.attestations import print_attestations
 from polyshare.cli.document import print_data_report, print_summary, result_of, verdict
 from polyshare.cli.evaluate.lists import outcome
 from polyshare.cli.output import echo, fields, following, heading, label, show_value, style, table, warn
+from polyshare.data.report import Topic
 from polyshare.domain import migrated
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.manifest import LIST
@@ -51,7 +52,7 @@ def print_overview(client: Client, document: AssetDocument, aliases: Sequence[st
             _print_evaluations(client, document)
     _print_inputs(document)
     _print_result(document)
-    print_data_report([line for line in data_report(document) if not line.startswith(("score: ", "warning: "))])
+    print_data_report(data_report(document).without(Topic.SCORE, Topic.WARNING))
     if is_complete_model:
         with _optional("ONNX"):
             _print_translation(client, document)
@@ -108,9 +109,7 @@ def _print_scores(document: AssetDocument) -> None:
     filled = {title: cells for title, cells in columns.items() if any(cells)}
     heading("scores, as stated by the registrant" if document.kind == "imported_model" else "scores")
     table(list(filled), list(zip(*filled.values(), strict=True)))
-    # The table has the numbers before the semicolon of a line.
-    lines = (line.removeprefix("score: ") for line in data_report(document) if line.startswith("score: "))
-    for meaning in dict.fromkeys(line.split("; ", 1)[-1] for line in lines):
+    for meaning in data_report(document).score_meanings():
         echo(style(meaning, dim=True))
 
 
@@ -136,7 +135,7 @@ def _print_warnings(document: AssetDocument) -> None:
     sources = (one for one in document.lineage if one.address != document.address)
     warnings = [f"it was made from {_reference(one)}, which is REVOKED" for one in sources if one.revoked]
     warnings += str(result_of(document).get("warnings", "")).splitlines()
-    warnings += [line.removeprefix("warning: ") for line in data_report(document) if line.startswith("warning: ")]
+    warnings += data_report(document).texts(Topic.WARNING)
     if warnings:
         echo()
     for warning in warnings:

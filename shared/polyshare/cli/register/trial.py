@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, show_value, style
+from polyshare.data.stored_report import StoredReport
 from polyshare.domain.metadata import DATA_REPORT
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ def answer_trial(out: Output, trial: Trial) -> int:
 
     def print_text() -> None:
         fields([(name, show_value(value)) for name, value in sorted(trial.metadata.items()) if name != DATA_REPORT])
-        print_data_report(trial.metadata.get(DATA_REPORT, "").splitlines())
+        print_data_report(StoredReport(trial.metadata.get(DATA_REPORT, "")).lines)
         for warning in trial.warnings:
             echo(style(f"warning: {warning}", fg="yellow"))
         if trial.succeeded:

@@ -21,6 +21,7 @@ from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
 from polyshare.cli.use.trust_root import pinned
+from polyshare.data.report import Line
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
@@ -302,7 +303,7 @@ def _print_predictions(ran: RunResult, *, is_saved: bool) -> None:
             echo(f"and {hidden:,} more" if is_saved else f"and {hidden:,} more: --output FILE.csv saves all")
     else:
         table(["OUTPUT", "TYPE", "VALUES"], [(o.name, f"{o.dtype}{o.shape}", _first(o.values)) for o in ran.outputs])
-    print_data_report(ran.notices)
+    print_data_report([Line.parse(notice) for notice in ran.notices])
 
 
 def _first(values: list[str]) -> str:

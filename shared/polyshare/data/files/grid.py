@@ -12,7 +12,7 @@ import pyarrow.compute as pc
 
 from polyshare.data.cells import dates, numbers
 from polyshare.data.files.header import FEW, Top, is_comment
-from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.report import Report, Topic, Unreadable, counted, listed
 from polyshare.data.table import Cells, Row, Table, check_size, flags, texts
 
 TOTAL = re.compile(
@@ -217,4 +217,4 @@ def _is_note(text: str) -> bool:
 
 def _left_out(file: str, lines: Sequence[int], what: str, report: Report) -> None:
     if lines:
-        report.add("left out", f"{counted(len(lines), what)} in {file}, line {listed(lines, _LISTED_LINES)}")
+        report.add(Topic.LEFT_OUT, f"{counted(len(lines), what)} in {file}, line {listed(lines, _LISTED_LINES)}")

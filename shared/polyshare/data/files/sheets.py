@@ -14,7 +14,7 @@ import openpyxl
 from polyshare.data.files import grid, header
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import Report, Topic, Unreadable, listed
 from polyshare.data.table import Row, Table, as_text, columns_of
 
 _SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
@@ -48,7 +48,7 @@ def _choose(file: str, sheets: list[Any], stated: str | None, report: Report) ->
         raise Unreadable(f"{file} has the sheets {titles}: choose one with --param sheet=NAME")
     if len(heads) > 1:
         others = listed(repr(sheet.title) for sheet in heads if sheet is not found[0])
-        report.add("unused", f"sheet {others} of {file} (--param sheet=NAME)")
+        report.add(Topic.UNUSED, f"sheet {others} of {file} (--param sheet=NAME)")
     return found[0], max(len(cells) for _, cells in heads[found[0]])
 
 

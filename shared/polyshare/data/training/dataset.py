@@ -17,7 +17,7 @@ from polyshare.data.encoding import Encoding
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.options import TRAINING, Options
-from polyshare.data.report import Report, Unreadable, counted, listed
+from polyshare.data.report import Report, Topic, Unreadable, counted, listed
 from polyshare.data.training import codes, inference, pitfalls, samples, series, splitting, target
 from polyshare.data.training.folds import Split
 from polyshare.data.training.inference import joined
@@ -90,9 +90,9 @@ class Dataset:
         shape = self._row_shape()
         if not rules:
             unit = "pixels" if self.has_images else "numbers"
-            self.report.add("features", f"{' × '.join(map(str, shape))} {unit}")
+            self.report.add(Topic.FEATURES, f"{' × '.join(map(str, shape))} {unit}")
         rows = self._take_rows(classifies=classifies)
-        self.report.add("rows", ", ".join(f"{len(one.y):,} {split}" for split, one in rows.items()))
+        self.report.add(Topic.ROWS, ", ".join(f"{len(one.y):,} {split}" for split, one in rows.items()))
         self._check_splits(rows, features.words, classifies=classifies)
         split = self._examine(tables, features.encoding, rows["train"], classifies=classifies)
         ordered = self._series(tables, features.encoding, rows, split)
@@ -145,12 +145,12 @@ class Dataset:
 
     def _report_files(self, names: list[str]) -> None:
         shown = (f"{split}: {listed(parts.files, 4)}" for split, parts in self._parts.items() if parts.files)
-        self.report.add("files", "; ".join(shown))
-        explained = [text for topic, text in self.report.lines if topic == "unused"]
+        self.report.add(Topic.FILES, "; ".join(shown))
+        explained = self.report.texts(Topic.UNUSED)
         used = {name for parts in self._parts.values() for name in parts.files}
         unused = [name for name in names if name not in used and not any(t.startswith(f"{name} ") for t in explained)]
         if unused:
-            self.report.add("unused", listed(unused))
+            self.report.add(Topic.UNUSED, listed(unused))
 
     def _add_tables(self, tables: Tables, features: Features) -> dict[str, Any]:
         """Add the X of the tables, and return the rules for reading further rows."""
@@ -159,7 +159,7 @@ class Dataset:
         for split, x in features.x.items():
             self._parts[split].x.append(x)
         self._label_origin = f"{tables.target.name!r}, {tables.reason}"
-        self.report.add("features", inference.describe(features.encoding))
+        self.report.add(Topic.FEATURES, inference.describe(features.encoding))
         reading = {
             "columns": tables.columns,
             "header": tables.has_header,
@@ -228,9 +228,9 @@ class Dataset:
     def _check_task(self, classes: np.ndarray | None) -> None:
         """Report the target and the task, and refuse a classification with one class."""
         if classes is None:
-            self.report.add("target", f"{self._label_origin}; regression")
+            self.report.add(Topic.TARGET, f"{self._label_origin}; regression")
             return
-        self.report.add("target", f"{self._label_origin}; classification with {len(classes):,} classes")
+        self.report.add(Topic.TARGET, f"{self._label_origin}; classification with {len(classes):,} classes")
         if len(classes) < 2:
             raise Unreadable(
                 f"all rows have the same label in {self._label_origin}: "

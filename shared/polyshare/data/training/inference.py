@@ -18,7 +18,7 @@ from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files.grid import TOTAL
 from polyshare.data.options import Options
-from polyshare.data.report import Report, as_typed, counted, listed
+from polyshare.data.report import Report, Topic, as_typed, counted, listed
 from polyshare.data.table import Table
 
 MAX_CATEGORIES = 40  # per column, the most frequent
@@ -181,7 +181,7 @@ def _number(name: str, columns: Sequence[Numbers], report: Report, *, fill: bool
     values = joined([one.values for one in columns])
     finite = np.isfinite(values)
     if np.isnan(values).all():
-        report.add("left out", f"column {name!r} has no values")
+        report.add(Topic.LEFT_OUT, f"column {name!r} has no values")
         return []
     feature: Feature = {"column": name}
     if unit := next((one.unit for one in columns if one.unit), ""):
@@ -233,12 +233,12 @@ def _orders(tables: Sequence[Table], names: Sequence[str], options: Options) -> 
 def _categories(tables: Sequence[Table], name: str, options: Options, report: Report) -> Encoding:
     counts = words.count(tables, name, options)
     if not counts:
-        report.add("left out", f"column {name!r} has no values")
+        report.add(Topic.LEFT_OUT, f"column {name!r} has no values")
         return []
     stated = name in map(tables[0].find, options.categories)
     if not stated and len(counts) > max(MAX_CATEGORIES, counts.total() / _MIN_REPEATS):
         advice = f"--param categories={as_typed(name)} or texts={as_typed(name)}"
-        report.add("left out", f"column {name!r} has texts that hardly repeat ({advice})")
+        report.add(Topic.LEFT_OUT, f"column {name!r} has texts that hardly repeat ({advice})")
         return []
     frequencies = dict(counts) if stated else _merge_spellings(name, counts, report)
     if any(map(TOTAL.fullmatch, counts)):
@@ -247,7 +247,9 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         # A text that occurs once teaches nothing, and the model's readers would see it.
         frequencies = {text: count for text, count in frequencies.items() if count > 1}
         if not frequencies:
-            report.add("left out", f"column {name!r} has texts that never repeat (--param categories={as_typed(name)})")
+            report.add(
+                Topic.LEFT_OUT, f"column {name!r} has texts that never repeat (--param categories={as_typed(name)})"
+            )
     most_frequent = sorted(frequencies, key=lambda text: (-frequencies[text], text))[:MAX_CATEGORIES]
     return [{"column": name, "equals": text} for text in sorted(most_frequent)]
 

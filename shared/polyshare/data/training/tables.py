@@ -16,7 +16,7 @@ from polyshare.data.files import formats
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed, listed
+from polyshare.data.report import Report, Topic, Unreadable, as_typed, listed
 from polyshare.data.table import Table
 from polyshare.data.training import identifiers, inference, keys, target_column, time_column, vocabulary
 from polyshare.data.training.splitting import Chooser
@@ -72,7 +72,7 @@ class Tables:
         name, self.reason = target_column.choose(first, usable, tests, everything, self.options, report)
         self.target = Target.infer(training, name, self.options, report)
         if dropped:
-            report.add("left out", f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
+            report.add(Topic.LEFT_OUT, f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
 
         for table in training:
             self._add("train", table)
@@ -113,7 +113,7 @@ class Tables:
         plain, x = inference.infer(tables, others, self.options, self.report, unwanted, fill=fill)
         words = vocabulary.infer(tables, texts, self.report, sparse=sparse)
         if not plain and not words:
-            reasons = [text for topic, text in self.report.lines if topic == "left out"]
+            reasons = self.report.texts(Topic.LEFT_OUT)
             why = f"left out: {'; '.join(reasons[-5:])}"
             raise Unreadable(f"no column of {tables[0].file} can be used as a feature; {why}")
         return plain, words, x
@@ -131,7 +131,7 @@ class Tables:
         left_out = (named | counters) if has_other_features else named
         for name in sorted(left_out):
             advice = f"--param numbers={as_typed(name)}"
-            self.report.add("left out", f"column {name!r} is a row number or an identifier ({advice})")
+            self.report.add(Topic.LEFT_OUT, f"column {name!r} is a row number or an identifier ({advice})")
         return left_out
 
     def _is_counter(self, name: str, columns: list[np.ndarray]) -> bool:
@@ -156,7 +156,7 @@ class Tables:
         advice = f"--param categories={as_typed(group)}"
         if len(keys.first_numbers(self.tables["train"][0], group, self.options)):
             advice += f" or numbers={as_typed(group)}"
-        self.report.add("left out", f"column {group!r} identifies groups of rows ({advice})")
+        self.report.add(Topic.LEFT_OUT, f"column {group!r} identifies groups of rows ({advice})")
         return [name for name in names if name != group]
 
     def _read_training(self, sources: Sequence[Source]) -> list[Table]:
@@ -211,7 +211,7 @@ class Tables:
                         f"{table.file} has other columns than {main.file}: {error}. "
                         "Choose the files with --param files=PATTERN"
                     ) from error
-                self.report.add("unused", f"{table.file} has other columns than {main.file}")
+                self.report.add(Topic.UNUSED, f"{table.file} has other columns than {main.file}")
         return found
 
     def _dropped_columns(self, table: Table) -> set[str]:
@@ -232,18 +232,20 @@ class Tables:
         if table.find(self.target.name):
             labelled, labels = self.target.read(table, self.options, self.report)
         if not len(labels):
-            self.report.add("unused", f"{table.file} has no {self.target.name!r}, so its rows give no {split} score")
+            self.report.add(
+                Topic.UNUSED, f"{table.file} has no {self.target.name!r}, so its rows give no {split} score"
+            )
             return
         self.tables.setdefault(split, []).append(labelled)
         self.labels.setdefault(split, []).append(labels)
         if further := table.columns.keys() - set(map(table.find, self.columns)):
             names = listed(map(repr, sorted(further)))
-            self.report.add("left out", f"column {names} of {table.file}, which the training data lack")
+            self.report.add(Topic.LEFT_OUT, f"column {names} of {table.file}, which the training data lack")
 
     def _report_ignored(self, base: Encoding) -> None:
         used = set(map(self.tables["train"][0].find, encoding.columns_of(base)))
         if ignored := set(self._features) - used:
-            self.report.add("left out", f"column {listed(map(repr, sorted(ignored)))}, which the base model lacks")
+            self.report.add(Topic.LEFT_OUT, f"column {listed(map(repr, sorted(ignored)))}, which the base model lacks")
 
     def _need_columns(self, tables: list[Table], used: Encoding) -> None:
         for table in tables:

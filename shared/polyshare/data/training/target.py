@@ -11,7 +11,7 @@ import numpy as np
 from polyshare.data import encoding
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed, counted, listed
+from polyshare.data.report import Report, Topic, Unreadable, as_typed, counted, listed
 from polyshare.data.table import Table
 from polyshare.data.training import inference
 
@@ -65,7 +65,7 @@ class Target:
         if not len(rows):
             return table, labels
         text = f"{counted(len(rows), 'row')} without {name!r}; first in {table.where(rows[0])}"
-        report.add("left out", text)
+        report.add(Topic.LEFT_OUT, text)
         if len(rows) / len(table) > _MANY_MISSING:
             advice = "" if self.classes is None else ". If a word such as NA is a class, use --param missing="
             report.warn(f"{len(rows) / len(table):.0%} of the rows of {table.file} have no {name!r}{advice}")

@@ -15,7 +15,7 @@ from polyshare.data.cells import prose, words
 from polyshare.data.encoding import Encoding
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report
+from polyshare.data.report import Report, Topic
 from polyshare.data.table import Table, texts
 from polyshare.data.training import inference
 
@@ -57,7 +57,7 @@ def infer(tables: Sequence[Table], names: Sequence[str], report: Report, *, spar
         repeated = [word for word, count in counts.items() if count >= _MIN_ROWS_OF_WORD]
         chosen = sorted(repeated, key=lambda word: (-counts[word], word))[: room // len(names)]
         if not chosen:
-            report.add("left out", f"column {name!r} has no word that two rows share")
+            report.add(Topic.LEFT_OUT, f"column {name!r} has no word that two rows share")
         elif len(chosen) < len(repeated):
             report.notice(f"column {name!r}: the {len(chosen):,} most frequent of {len(repeated):,} words are used")
         for word in sorted(chosen):

@@ -9,7 +9,7 @@ from polyshare.data import layout
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import Report, Topic, Unreadable, listed
 from polyshare.data.training import samples as training_samples
 from polyshare.inference.evaluation import samples
 from polyshare.inference.evaluation.failure import Failure
@@ -28,8 +28,8 @@ def read(folder: Path, predictor: Predictor, request: Request, report: Report) -
     rows = _rows(everything, predictor, request, report)
     used = set(rows.files)
     if unused := [one.name for one in everything if one.name not in used]:
-        report.add("files", listed(rows.files))
-        report.add("unused", listed(unused))
+        report.add(Topic.FILES, listed(rows.files))
+        report.add(Topic.UNUSED, listed(unused))
     return rows
 
 

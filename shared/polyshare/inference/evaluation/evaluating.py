@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from polyshare.data.report import Report, Totals, counted
+from polyshare.data.report import Line, Report, Topic, Totals, counted
 from polyshare.data.scores import Answers, Previous
 from polyshare.inference.evaluation import dataset, groups, result, seen, targets
 from polyshare.inference.evaluation.comparison import Comparison
@@ -117,8 +117,11 @@ def _warn_of_trivial(answers: Answers, subject: str, findings: Report) -> None:
 
 def _remarks(reported: list[str]) -> dict[str, list[str]]:
     """The notices and the warnings, without these words before them."""
-    lines = [line[:_MAX_LINE] for line in dict.fromkeys(reported)]
-    return {
-        "notices": [line.removeprefix("notice: ") for line in lines if not line.startswith("warning: ")],
-        "warnings": [line.removeprefix("warning: ") for line in lines if line.startswith("warning: ")],
-    }
+    notices, warnings = [], []
+    for reported_line in dict.fromkeys(reported):
+        line = Line.parse(reported_line[:_MAX_LINE])
+        if line.is_warning:
+            warnings.append(line.text)
+        else:
+            notices.append(line.text if line.topic == Topic.NOTICE else str(line))
+    return {"notices": notices, "warnings": warnings}

@@ -10,7 +10,7 @@ import pyarrow as pa
 
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, counted
+from polyshare.data.report import Report, Topic, counted
 from polyshare.data.table import Table, texts
 from polyshare.data.training import target
 from polyshare.inference.evaluation.failure import Failure
@@ -143,6 +143,6 @@ def _report_missing(table: Table, missing: np.ndarray, report: Report) -> None:
     rows = np.flatnonzero(missing)
     if not len(rows):
         return
-    report.add("left out", f"{counted(len(rows), 'row')} without a label; first in {table.where(rows[0])}")
+    report.add(Topic.LEFT_OUT, f"{counted(len(rows), 'row')} without a label; first in {table.where(rows[0])}")
     if len(rows) / len(table) > _MANY_MISSING:
         report.warn(f"{len(rows) / len(table):.0%} of the rows of {table.file} have no label, and are not scored")

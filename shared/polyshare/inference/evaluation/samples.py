@@ -12,7 +12,7 @@ from polyshare.data import layout
 from polyshare.data.files import charsets, formats
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import Line, Report, Topic, Unreadable, listed
 from polyshare.data.table import Table
 from polyshare.data.training import samples
 from polyshare.inference.evaluation import labels
@@ -141,8 +141,8 @@ def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: R
     for start in range(0, len(x), size):
         rows = x[start : start + size]
         answers = predictor.predict(rows)
-        for line in answers.notices:
-            report.add(*line.split(": ", 1))
+        for topic, text in map(Line.parse, answers.notices):
+            report.add(Topic(topic), text)
         yield len(rows), [answers.outputs]
 
 

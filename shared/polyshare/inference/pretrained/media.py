@@ -12,7 +12,7 @@ import numpy as np
 from polyshare.data import layout
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import Report, Topic, Unreadable, listed
 from polyshare.data.table import Table, texts
 from polyshare.inference.pretrained import synthetic, text_tables
 from polyshare.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
@@ -65,7 +65,7 @@ def stream(
     if not found and not tables:
         raise Unreadable(f"{_usage(model)}, not {listed(one.name for one in files) or 'an empty folder'}")
     if unused := sorted({one.name for one in files} - {one.file for one in found} - {one.name for one in tables}):
-        report.add("unused", listed(unused))
+        report.add(Topic.UNUSED, listed(unused))
     yield from found
     for source in tables:
         columns: list[str] = []

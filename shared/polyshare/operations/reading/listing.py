@@ -16,6 +16,7 @@ from polyshare.catalogue import search
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets, field_values, files, parents
 from polyshare.context import Ports
+from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name, reference_of
 from polyshare.domain.conditions import read_conditions
 from polyshare.domain.metadata import DATA_REPORT, EXAMPLE, PURPOSE, Metadata
@@ -172,8 +173,8 @@ def _test_set(model: Asset) -> object:
     request = model.job_request
     if request is None or model.result_metadata is None:
         return model.id
-    report = str(Metadata.from_json(model.result_metadata).values().get(DATA_REPORT, "")).splitlines()
-    chosen_rows = [line for line in report if line.startswith(("target:", "rows:", "validation:"))]
+    report = str(Metadata.from_json(model.result_metadata).values().get(DATA_REPORT, ""))
+    chosen_rows = StoredReport(report).choice_of_rows()
     if not chosen_rows:  # the registrant's own code
         return model.id
     inputs = request["inputs"]

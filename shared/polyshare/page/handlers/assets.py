@@ -28,7 +28,7 @@ from polyshare.page.answers import Page
 from polyshare.page.views import charts, sections, trial
 from polyshare.page.visitors import wants_json
 from polyshare.pickles import recognition
-from polyshare.verify.document import content_of, data_report, facts, files_of, scored_on
+from polyshare.verify.document import content_of, data_report, facts, files_of
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
@@ -131,8 +131,8 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "title": formats.label(document, document.lineage),
         "signer": sections.signer(document),
         "facts": sections.described(document),
-        "data_report": data_report(document),
-        "scored_on": scored_on(document),
+        "data_report": data_report(document).text.splitlines(),
+        "scored_on": data_report(document).scored_on(),
         "files": files_of(document)[:_FILES],
         "pickles": few(recognition.by_name(file.path for file in files_of(document))),
         "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
