@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
 
 from polyshare.api import Environment
+from polyshare.client import Client, Profile
 from polyshare.client.packages.resolve import Resolver, Unresolvable
+from polyshare.client.registration.package_dataset import register_packages
 from polyshare.jobs import requirements
 from tests.support import wheels
+from tests.support.http_server import QuietHandler, listening
+from tests.support.world_server import serving
 
 HAS = {"base": "2.0", "top": "2.0", "torch": "1.0"}
 
@@ -71,3 +76,20 @@ def test_refusals_run_no_code(tmp_path: Path, line: str, reason: str) -> None:
     with pytest.raises(Unresolvable, match=reason):
         added(tmp_path, line)
     assert not (tmp_path / "ran").exists()
+
+
+def test_unknown_environment_is_reported_in_the_registrys_words(tmp_path: Path) -> None:
+    with serving(tmp_path) as server, pytest.raises(Unresolvable, match="there is no environment uv:nothing"):
+        register_packages(server.client()._connection, ["own"], "uv:nothing")
+
+
+def test_registry_without_the_route_must_be_upgraded() -> None:
+    class NoRoute(QuietHandler):
+        def do_GET(self) -> None:
+            problem = {"type": "urn:polyshare:problem:not-found", "status": 404, "detail": "no /environment?image=uv:x"}
+            self.send_response(404)
+            self.end_headers()
+            self.wfile.write(json.dumps(problem).encode())
+
+    with listening(NoRoute) as url, pytest.raises(Unresolvable, match="upgrade it"):
+        register_packages(Client(Profile(url + "/{function}", "token", "acme"))._connection, ["own"], "uv:sklearn")

@@ -64,6 +64,14 @@ def test_other_values_and_assets_are_refuted(world: Any) -> None:
     assert judge(world, disclose(world.proven(world.dataset), ["licence"]))[0] == 1
 
 
+def test_forged_field_with_the_name_of_a_check_is_no_revocation(world: Any) -> None:
+    disclosure = disclose(world.proven(world.dataset), ["licence"])
+    renamed = msgspec.structs.replace(disclosure.fields[0], name="revocation")
+    root = replace(world.ledger.trust_root(), finality=world.ledger.finality())
+    report = verify_disclosure(msgspec.structs.replace(disclosure, fields=[renamed]), root)
+    assert report.verdict == "mismatch"
+
+
 def test_unknown_fields_and_unproven_assets_are_refused(world: Any) -> None:
     with pytest.raises(Invalid, match="no field"):
         disclose(world.proven(world.dataset), ["award"])
