@@ -117,8 +117,15 @@ def condition(kind: str, status: str, message: str) -> dict[str, Any]:
 
 
 def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> Outcome:
-    on_log = ([] if log is None else log).append
-    options = {"cancelled": lambda: False, "on_log": on_log, "is_bound": False, "images": "here/env-"}
+    """`log` gets the reasons to wait and the run's output."""
+    report = ([] if log is None else log).append
+    options = {
+        "cancelled": lambda: False,
+        "on_log": report,
+        "on_wait": report,
+        "is_bound": False,
+        "images": "here/env-",
+    }
     return follow(kube.api(folder), "w-1-run", LIMITS, patience, **options)
 
 
@@ -390,7 +397,7 @@ def test_a_training_waits_for_its_turn_in_the_clusters_queue(kube: Kube, platfor
     timer.start()
     log: list[str] = []
     assert watch(kube, tmp_path, patience=0, log=log).finished.status == "done"
-    assert log[0] == "waiting: for its turn in the cluster's queue\n"
+    assert log[0] == "for its turn in the cluster's queue"
     timer.join()
 
 
@@ -400,8 +407,8 @@ def test_a_run_waits_for_the_image_of_an_earlier_release_without_limit(kube: Kub
     timer = threading.Timer(1.5, lambda: run(kube, ended(0)))
     timer.start()
     assert watch(kube, tmp_path, patience=0, log=log).finished.status == "done"
-    assert log[0].startswith("waiting: image here/env-sklearn:000")
-    assert log[0].endswith("`infra/images/build.sh uv:sklearn here/env-` in a checkout of its release\n")
+    assert log[0].startswith("image here/env-sklearn:000")
+    assert log[0].endswith("`infra/images/build.sh uv:sklearn here/env-` in a checkout of its release")
     timer.join()
 
 

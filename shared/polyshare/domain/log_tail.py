@@ -1,6 +1,18 @@
-"""Following a log of which only the end is shown at a time."""
+"""The end of a job's log, which is all that is shown while the job runs."""
 
 from __future__ import annotations
+
+_WAITING = "waiting: "
+
+
+def waiting_line(reason: str) -> str:
+    """The text that replaces the log while a job waits."""
+    return f"{_WAITING}{reason}\n"
+
+
+def is_waiting_line(tail: str) -> bool:
+    """Whether the stored log of a waiting job has the reason. Any program can print the same, so check the stage."""
+    return tail.startswith(_WAITING)
 
 
 class Follower:

@@ -7,6 +7,7 @@ import time
 from collections import deque
 from types import TracebackType
 
+from polyshare.domain.log_tail import waiting_line
 from polyshare.errors import PolyshareError
 from polyshare.jobs.remote import Fenced, Remote
 
@@ -45,6 +46,12 @@ class Reporter:
             self._tail = tail.encode()[-16_384:].decode(errors="ignore")
             self._news = True
             self._changed.notify()
+
+    def wait(self, reason: str) -> None:
+        """Report that the job waits, with the reason in place of its log."""
+        with self._changed:
+            self.say(waiting_line(reason))
+            self.stage("waiting")
 
     def __enter__(self) -> Reporter:
         self._thread.start()

@@ -144,7 +144,15 @@ class Sandbox(Protocol):
         ...
 
     def run(
-        self, run: Run, *, cancelled: Callable[[], bool] = never, on_log: Callable[[str], None] = ignore_log
+        self,
+        run: Run,
+        *,
+        cancelled: Callable[[], bool] = never,
+        on_log: Callable[[str], None] = ignore_log,
+        on_wait: Callable[[str], None] = ignore_log,
     ) -> Finished:
-        """Run a command to its end. `on_log` gets the last 16 KiB of the log about once a second, if it grew."""
+        """Run a command to its end. `on_log` gets the last 16 KiB of the log about once a second, if it grew.
+
+        While the run can't start, `on_wait` gets the reason. Only runs on a cluster wait.
+        """
         ...

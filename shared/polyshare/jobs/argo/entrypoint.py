@@ -145,6 +145,7 @@ class Step:
             self._cluster.patience,
             cancelled=reporter.fenced.is_set,
             on_log=reporter.say,
+            on_wait=reporter.wait,
             on_stage=reporter.stage,
             images=self._cluster.images,
             stopping=reporter.stopping.is_set,

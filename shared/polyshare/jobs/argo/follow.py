@@ -29,7 +29,6 @@ _IMAGE_PROBLEMS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "I
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 # The scheduler's words when no node could take the pod, even if nothing else ran there.
 _TOO_LARGE = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
-_NO_NODE = "no node can take it"
 _GROWTH = 60.0  # seconds within which an autoscaler says that it adds a node
 _GROWS = ("TriggeredScaleUp", "Nominated")  # its events: of the Cluster Autoscaler, and of Karpenter
 
@@ -65,6 +64,7 @@ class _Problem:
 
     text: str
     is_awaited: bool = False  # without limit: a job that was registered before an upgrade must not get lost
+    lacks_node: bool = False
 
 
 def follow(
@@ -74,7 +74,8 @@ def follow(
     patience: float,
     *,
     cancelled: Callable[[], bool],
-    on_log: Callable[[str], None],
+    on_wait: Callable[[str], None],
+    on_log: Callable[[str], None] = ignore_log,
     on_stage: Callable[[str], None] = ignore_log,
     is_bound: bool = True,
     images: str = "",
@@ -84,13 +85,13 @@ def follow(
 
     When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, it is deleted.
 
-    While it can't start, `on_log` gets the reason. After `patience` seconds it fails with that reason, or after a
+    While it can't start, `on_wait` gets the reason. After `patience` seconds it fails with that reason, or after a
     minute if no node could ever take it. It waits without limit for its turn in the cluster's queue, and for the image
     of an earlier release's environment. `images` is the prefix of such images. `on_stage` gets "waiting" and "running".
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     """
-    watch = _Watch(api, name, limits, patience, on_log, on_stage, is_bound, images, stopping, since=time.monotonic())
+    watch = _Watch(api, name, limits, patience, on_wait, on_log, on_stage, is_bound, images, stopping, time.monotonic())
     answered = time.monotonic()
     while not cancelled():
         try:
@@ -115,6 +116,7 @@ class _Watch:
     name: str
     limits: Limits
     patience: float
+    on_wait: Callable[[str], None]
     on_log: Callable[[str], None]
     on_stage: Callable[[str], None]
     is_bound: bool
@@ -138,8 +140,7 @@ class _Watch:
         outcome = _outcome(self.api, job, pod, self.limits)
         if is_queued:
             self.since = time.monotonic()
-            self.on_stage("waiting")
-            self.on_log("waiting: for its turn in the cluster's queue\n")
+            self.on_wait("for its turn in the cluster's queue")
         elif outcome is None and self.was_created:
             outcome = self._poll_unfinished(pod)
         if outcome is not None and outcome.pod:
@@ -167,11 +168,11 @@ class _Watch:
 
     def _await_start(self, pod: Object | None, problem: _Problem) -> Outcome | None:
         """Report why the run can't start. Returns a failure if waiting longer is useless."""
-        self.on_log(f"waiting: {problem.text}\n")
+        self.on_wait(problem.text)
         if not _is_hopeless(self.api, pod, problem, self.seconds(), self.patience):
             return None
         outcome = _give_up(self.api, self.name, problem.text, self.limits)
-        if self.is_bound and _NO_NODE in outcome.finished.reason:
+        if self.is_bound and problem.lacks_node:
             raise NeverStarted(f"there is no more room where its volume is; {outcome.finished.reason}")
         return outcome
 
@@ -318,7 +319,7 @@ def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str
         return _Problem(f"the cluster refuses its pod: {refusal}") if refusal else None
     unscheduled = next((c for c in _conditions(pod) if c["type"] == "PodScheduled" and c["status"] == "False"), None)
     if unscheduled is not None:
-        return _Problem(f"{_NO_NODE}: {unscheduled.get('message', '')}")
+        return _Problem(f"no node can take it: {unscheduled.get('message', '')}", lacks_node=True)
     for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
         waiting = status["state"].get("waiting") or {}
         reason = waiting.get("reason")

@@ -66,12 +66,7 @@ def find_node(
         node = ((pod_of(api, name) or {}).get("spec") or {}).get("nodeName", "")
         return bool(node) or reporter.fenced.is_set()
 
-    def say(line: str) -> None:
-        if line.startswith("waiting: "):
-            reporter.stage("waiting")
-            reporter.say(line)
-
-    outcome = follow(api, name, limits, cluster.patience, cancelled=is_placed, on_log=say, is_bound=False)
+    outcome = follow(api, name, limits, cluster.patience, cancelled=is_placed, on_wait=reporter.wait, is_bound=False)
     if outcome.finished.status == "failed":
         raise Stopped(f"the {'training' if job.action == 'train' else 'translation'} failed: {outcome.finished.reason}")
     reporter.say("a node has room for it\n")

@@ -31,7 +31,12 @@ class ClusterSandbox:
         return GAPS
 
     def run(
-        self, run: Run, *, cancelled: Callable[[], bool] = never, on_log: Callable[[str], None] = ignore_log
+        self,
+        run: Run,
+        *,
+        cancelled: Callable[[], bool] = never,
+        on_log: Callable[[str], None] = ignore_log,
+        on_wait: Callable[[str], None] = ignore_log,
     ) -> Finished:
         """See sandbox.Sandbox. Raises follow.Disrupted if the cluster ended the run."""
         if run.environment.image is None:
@@ -40,6 +45,8 @@ class ClusterSandbox:
         name = f"{self.prefix}-{secrets.token_hex(4)}"
         api.create(JOBS, manifest(run, name, self.cluster, self.volume))
         patience, images = self.cluster.patience, self.cluster.images
-        outcome = follow(api, name, run.limits, patience, cancelled=cancelled, on_log=on_log, images=images)
+        outcome = follow(
+            api, name, run.limits, patience, cancelled=cancelled, on_log=on_log, on_wait=on_wait, images=images
+        )
         last = keep_log(api, outcome.pod, run.log, run.limits)
         return with_last_lines(outcome.finished, last)

@@ -76,7 +76,7 @@ class Attempt:
                 self._probed = self.place.sandbox(reference)
                 self.record.sandbox, self.record.gaps = self._probed.name, self._probed.gaps
             except Overloaded as error:
-                self._report_waiting(error)
+                self.reporter.wait(error.message)
                 raise
             except Unavailable as error:
                 raise Stopped(error.message) from error  # a retry on this machine would fail too
@@ -87,7 +87,7 @@ class Attempt:
         try:
             return self.place.prepare(reference, self.place.cache, self.reporter.say)
         except Unavailable as error:
-            self._report_waiting(error)
+            self.reporter.wait(error.message)
             raise
 
     def fetch_inputs(self) -> list[str]:
@@ -124,12 +124,14 @@ class Attempt:
         except OSError as error:
             if error.errno not in (errno.ENOSPC, errno.EDQUOT):
                 raise
-            self.reporter.say("waiting: the runner's disk is too full for the inputs\n")
+            self.reporter.wait("the runner's disk is too full for the inputs")
             raise Unavailable("the runner's disk is too full for the inputs: make room") from error
 
     def execute(self, sandbox: Sandbox, run: Run, ended: Callable[[], bool] = never) -> Finished:
         """Run a program in the sandbox. `ended` ends the run, but not the attempt. Raises Fenced."""
-        finished = sandbox.run(run, cancelled=lambda: self.is_stopped() or ended(), on_log=self._report_log)
+        finished = sandbox.run(
+            run, cancelled=lambda: self.is_stopped() or ended(), on_log=self._report_log, on_wait=self._report_wait
+        )
         was_cancelled = finished.status == "cancelled"
         if was_cancelled and not ended():
             raise Fenced("the job was cancelled")
@@ -216,16 +218,15 @@ class Attempt:
             log=self.log,
         )
 
-    def _report_waiting(self, error: Unavailable) -> None:
-        self.reporter.stage("waiting")
-        self.reporter.say(f"waiting: {error.message}\n")
+    def _report_wait(self, reason: str) -> None:
+        """On a cluster, each run of a translation or an evaluation can wait for a node."""
+        self._waits = True
+        self.reporter.wait(reason)
 
     def _report_log(self, tail: str) -> None:
-        """On a cluster, each run of a translation or an evaluation can wait for a node. The log then is the reason."""
-        waits = self.job.action != Action.TRAIN and tail.startswith("waiting: ")
-        if waits != self._waits:
-            self._waits = waits
-            self.reporter.stage("waiting" if waits else "running")
+        if self._waits:
+            self._waits = False
+            self.reporter.stage("running")
         self.reporter.say(tail)
 
     def _upload(self, folder: Path, found: list[outputs.Output]) -> list[Entry]:

@@ -26,6 +26,7 @@ from polyshare.catalogue.tables import (
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.domain.job import RunnerState, RunState
+from polyshare.domain.log_tail import is_waiting_line
 from polyshare.domain.saved import STOPPING
 from polyshare.errors import PolyshareError
 from polyshare.operations.governance.erasure import finish_erasing
@@ -35,7 +36,7 @@ from polyshare.operations.inbox import drops, status
 from polyshare.operations.jobs.attempts import ATTEMPTS, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
-from polyshare.operations.jobs.stopping import is_overdue, stop_reason
+from polyshare.operations.jobs.stopping import is_overdue, last_stage, stop_reason
 from polyshare.operations.registration.register import acknowledge
 from polyshare.operations.webhooks.queue import wake_webhooks
 
@@ -159,7 +160,7 @@ def _recover_jobs(ports: Ports) -> None:
             if overdue:
                 ports.runner().cancel(row.id)
             detail = state.detail if state else ""
-            if row.log_tail.startswith("waiting: "):
+            if _was_waiting(ports, row.asset) and is_waiting_line(row.log_tail):
                 detail = row.log_tail.strip()
             suffix = f" ({detail})" if detail else ""
             fail(ports, row.id, f"the runner lost this job {row.attempt} times{suffix}: see polyshare doctor")
@@ -167,6 +168,13 @@ def _recover_jobs(ports: Ports) -> None:
             start(ports, row.id, lost=row.attempt)
 
     _each(ports, _rows(ports, started, jobs.c.id), recover)
+
+
+def _was_waiting(ports: Ports, asset: str) -> bool:
+    """Whether the last stage that a runner reported for an asset's job is "waiting"."""
+    is_from_runner = tables.stages.c.stage.not_in(("queued", STOPPING))
+    with ports.catalogue.reading() as connection:
+        return last_stage(connection, asset, is_from_runner) == "waiting"
 
 
 def _may_report(job: sa.Row[tuple[object, ...]], state: RunnerState | None, now: float) -> bool:

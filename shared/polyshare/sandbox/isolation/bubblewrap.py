@@ -123,7 +123,12 @@ class Bubblewrap:
         return tuple(gaps)
 
     def run(
-        self, run: Run, *, cancelled: Callable[[], bool] = never, on_log: Callable[[str], None] = ignore_log
+        self,
+        run: Run,
+        *,
+        cancelled: Callable[[], bool] = never,
+        on_log: Callable[[str], None] = ignore_log,
+        on_wait: Callable[[str], None] = ignore_log,
     ) -> Finished:
         """See sandbox.Sandbox."""
         if run.environment.image is not None:

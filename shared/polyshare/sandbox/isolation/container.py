@@ -167,7 +167,12 @@ class Container:
         return (*gaps, "in a uv: environment, the host's /usr can be read")
 
     def run(
-        self, run: Run, *, cancelled: Callable[[], bool] = never, on_log: Callable[[str], None] = ignore_log
+        self,
+        run: Run,
+        *,
+        cancelled: Callable[[], bool] = never,
+        on_log: Callable[[str], None] = ignore_log,
+        on_wait: Callable[[str], None] = ignore_log,
     ) -> Finished:
         """See sandbox.Sandbox."""
         name = f"polyshare-{secrets.token_hex(8)}"

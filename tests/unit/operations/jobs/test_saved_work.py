@@ -139,6 +139,17 @@ def test_a_cancelled_training_that_keeps_reporting_is_ended(world, model):
     assert status(world.ports, ALICE, model).state == "failed"
 
 
+@pytest.mark.parametrize(("stage", "is_reason"), [("waiting", True), ("running", False)])
+def test_lost_job_gives_its_log_as_the_reason_only_if_it_waited(world, model, stage, is_reason):
+    for _ in range(3):
+        attempt = Attempt(world)
+        attempt.post("progress", stage=stage, log_tail="waiting: for a node\n")
+        attempt.lose()
+    reason = status(world.ports, ALICE, model).reason
+    assert "lost this job 3 times" in reason
+    assert ("(waiting: for a node)" in reason) == is_reason
+
+
 def test_the_checkpoints_of_a_lost_attempt_reach_the_next_ones_and_the_report(world, model):
     first = Attempt(world)
     with pytest.raises(Invalid, match="saved/checkpoints/"):

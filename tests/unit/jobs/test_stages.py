@@ -1,0 +1,28 @@
+"""Only the runner decides that a job waits."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from polyshare.jobs.steps import perform
+from polyshare.sandbox import environment
+from polyshare.sandbox.choose import choose
+
+
+def test_program_that_prints_waiting_does_not_set_the_stage(platform, client, place):
+    class OtherProgram:
+        """The real sandbox, with a program that prints what a user's model may print."""
+
+        name, gaps = "bubblewrap", ()
+
+        def run(self, run, **options):
+            command = (run.command[0], "-c", "print('waiting: for the weights'); raise SystemExit(1)")
+            return choose("uv:").run(replace(run, command=command), **options)
+
+    translator, gate = environment.resolve("uv:translator-sklearn"), environment.resolve("uv:gate")
+    model = {"model.pkl": b"\x80\x04csklearn.dummy\nDummyClassifier\n."}
+    job = platform.add("translate", {"model": model}, environment=translator, gate=gate, translate={"opset": None})
+    perform(job, client, replace(place, sandbox=lambda _: OtherProgram()))
+    stages, tails = zip(*platform.reports[job.id], strict=True)
+    assert "waiting: for the weights\n" in tails
+    assert "waiting" not in stages
