@@ -66,28 +66,31 @@ class Gated:
     seed: int
 
 
-def gate(candidate: Path, target: Path, signature: dict[str, Any], options: dict[str, Any], folders: Folders) -> Gated:
-    """Check a candidate, and write its canonical form to `target`. Raises Refused."""
-    signature = signature | {name: options.get(name) for name in ("example", "rows", "reduced")}
+def gate(candidate: Path, target: Path, stated: dict[str, Any], options: dict[str, Any], folders: Folders) -> Gated:
+    """Check a candidate against its translator's signature, and write its canonical form to `target`.
+
+    Raises Refused.
+    """
+    requested = stated | {name: options.get(name) for name in ("example", "rows", "reduced")}
     weights = Weights()
-    model, found = _checked(admit(candidate, weights), signature)
+    model, found = _checked(admit(candidate, weights), requested)
     if found["opset"]["ai.onnx"] != options["opset"]:
         raise Refused(f"opset {options['opset']} was requested, but the model has {found['opset']['ai.onnx']}")
+    method = reduction.method(model, requested["reduced"]) if requested["reduced"] else None
+    signature = requested | {"calibrated": method == reduction.STATIC} if method else requested
     with tempfile.TemporaryDirectory() as name:
         full = Path(name, "full.onnx")
-        if signature["reduced"]:
-            method = reduction.method(model, signature["reduced"])
-            signature["calibrated"] = method == reduction.STATIC
+        if method:
             weights.save(model, full)
             model, found = _checked(_reduced(model, weights, full, signature, folders), signature)
         weights.save(model, target)
         comparisons = branches.Branches(model, weights)
         weights.data.clear()
         session, start = open_session(target), seed(target)
-        signature["row_size"] = found["row_size"] = _row_size(session, signature)
-        made = inputs(start, signature, folders)
+        found["row_size"] = _row_size(session, signature)
+        made = inputs(start, signature | {"row_size": found["row_size"]}, folders)
         _run_once(session, made.batches, is_registered=bool(made.registered))
-        if signature["reduced"]:
+        if method:
             found["reduction"] = {
                 "dtype": signature["reduced"],
                 "method": method,
