@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import typing
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,7 +15,7 @@ from rows import cast
 
 from polyshare.data import layout
 from polyshare.data.files import formats, sources
-from polyshare.data.inputs import Input, Reader, Values, takes_images
+from polyshare.data.inputs import Input, Reader, RulesWithInputs, Values, takes_images
 from polyshare.data.report import Report, Unreadable, listed
 from polyshare.data.table import Table
 
@@ -51,8 +52,9 @@ def read(folder: Path, signature: dict[str, Any]) -> Registered:
     Raises Unreadable if the user chose these data as an `example`, and a file of them can't be read.
     """
     inputs, is_example = signature["inputs"], bool(signature.get("example"))
+    rules = typing.cast(RulesWithInputs, signature)  # from signature.json
     try:
-        reader = replace(Reader.of(signature, Report(), own=not is_example), labelled=True)
+        reader = replace(Reader.of(rules, Report(), own=not is_example), labelled=True)
         with_cells = bool(signature.get("reads_cells"))
         pieces, ignored = _read_files(_files(folder, reader), reader, is_example=is_example, with_cells=with_cells)
         count = sum(map(len, pieces))

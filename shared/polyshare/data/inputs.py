@@ -26,7 +26,7 @@ _CHANNELS = (1, 3)  # grey and RGB
 _UNIT_RANGE, _BYTE_RANGE = (0, 1), (0, 255)  # the usual ranges of pixels
 
 
-class Signature(Rules):
+class RulesWithInputs(Rules):
     """A model's rules with its inputs, as in signature.json."""
 
     inputs: Sequence[Input]
@@ -68,7 +68,7 @@ class Reader:
 
     @classmethod
     def of(
-        cls, signature: Signature, report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
+        cls, signature: RulesWithInputs, report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
     ) -> Reader:
         """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
         reading = signature.get("reading") or {}

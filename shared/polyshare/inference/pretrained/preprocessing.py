@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -14,8 +14,6 @@ import numpy as np
 
 if TYPE_CHECKING:
     from PIL import Image
-
-    from polyshare.data.rules import ProcessingRules  # the translator of PyTorch has no copy of polyshare.data
 
 Row = dict[str, np.ndarray]  # by input, without the axis of the batch
 _VOCABULARIES = ("tokenizer.json", "vocab.*", "*.model", "*.spm")
@@ -30,7 +28,7 @@ class Preprocessor:
     """`about` is the certificate's `processing`; `folder` has its files. Methods raise Unusable."""
 
     folder: Path
-    about: ProcessingRules
+    about: Mapping[str, Any]  # ProcessingRules, or a translator's draft of them
 
     @cached_property
     def has_tokenizer(self) -> bool:
