@@ -47,9 +47,9 @@ class SearchQuery(Query, frozen=True):
         return names
 
 
-def find(call: Call) -> Answer:
+def find(call: Call[None, SearchQuery]) -> Answer:
     """Assets readable by the caller, newest first."""
-    query: SearchQuery = call.query
+    query = call.query
     found = listing(
         call.ports,
         call.caller,
@@ -67,7 +67,7 @@ def find(call: Call) -> Answer:
     return Answer(200, found)
 
 
-def content(call: Call) -> Answer:
+def content(call: Call[None, CursorQuery]) -> Answer:
     """Readable assets whose files or result files have this content root."""
     if not re.fullmatch("[0-9a-f]{64}", call.path["root"]):
         raise Invalid("a content root has 64 lower-case hexadecimal digits")
@@ -80,7 +80,7 @@ def family(call: Call) -> Answer:
     return Answer(200, lineage(call.ports, call.caller, call.path["ref"]))
 
 
-def usage(call: Call) -> Answer:
+def usage(call: Call[None, OrganisationQuery]) -> Answer:
     """The stored bytes by organisation and name, for the organisations in which the caller can publish."""
     return Answer(200, usage_of(call.ports, call.caller, call.query.organisation or None))
 

@@ -17,7 +17,7 @@ class LeaderboardQuery(Query, frozen=True):
     sort: Annotated[str, documented(f"the metric to rank by: {METRIC_NAMES}; default: accuracy, or r2")] = ""
 
 
-def post(call: Call) -> Answer:
+def post(call: Call[api.Evaluate]) -> Answer:
     """Evaluate a model on a dataset. A repeated request returns the same evaluation."""
     found, is_new = register_evaluation(call.ports, call.caller, call.body)
     return Answer(201 if is_new else 200, evaluation(call.ports, call.caller, found))
@@ -33,7 +33,7 @@ def evaluations(call: Call) -> Answer:
     return Answer(200, views.evaluations(call.ports, call.caller, call.path["ref"]))
 
 
-def leaderboard(call: Call) -> Answer:
+def leaderboard(call: Call[None, LeaderboardQuery]) -> Answer:
     """The models that the caller can read, ranked by their scores on a dataset."""
     return Answer(200, rank(call.ports, call.caller, call.path["ref"], call.query.sort))
 

@@ -17,17 +17,17 @@ def get(call: Call) -> Answer:
     return Answer(200, document(call.ports, call.caller, call.path["ref"]))
 
 
-def urls(call: Call) -> Answer:
+def urls(call: Call[api.AskDownloadUrls]) -> Answer:
     """A presigned GET URL for each path."""
     return Answer(200, api.DownloadUrls(sign(call.ports, call.caller, call.path["ref"], call.body)))
 
 
-async def archive(call: Call) -> Answer:
+async def archive(call: Call[None, ArchiveQuery]) -> Answer:
     """A tar archive of the files and polyshare.json, which verifies them. 503 until they are on the ledger."""
     return await proven(call, lambda: call.path["ref"])
 
 
-async def onnx(call: Call) -> Answer:
+async def onnx(call: Call[None, ArchiveQuery]) -> Answer:
     """The archive of a model's ONNX translation, with its certificate. 503 until it is on the ledger."""
     return await proven(call, lambda: translation_of(call.ports, call.caller, call.path["ref"]))
 

@@ -23,17 +23,17 @@ class AuditQuery(Query, frozen=True):
     cursor: Cursor = ""
 
 
-def share(call: Call) -> Answer:
+def share(call: Call[api.Share]) -> Answer:
     """Let an organisation read the asset, or only evaluate models on it."""
     return Answer(200, operations.share(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def unshare(call: Call) -> Answer:
+def unshare(call: Call[api.Unshare]) -> Answer:
     """Withdraw a grant."""
     return Answer(200, operations.unshare(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def visibility(call: Call) -> Answer:
+def visibility(call: Call[api.SetVisibility]) -> Answer:
     """Set the asset's visibility: private, organisation or public."""
     return Answer(200, operations.set_visibility(call.ports, call.caller, call.path["ref"], call.body))
 
@@ -48,7 +48,7 @@ def list_aliases(call: Call) -> Answer:
     return Answer(200, aliases.list_aliases(call.ports, call.caller, call.path["ref"]))
 
 
-def set_alias(call: Call) -> Answer:
+def set_alias(call: Call[api.SetAlias]) -> Answer:
     """Point an alias to this version of the asset."""
     return Answer(200, aliases.set_alias(call.ports, call.caller, call.path["ref"], call.body))
 
@@ -58,12 +58,12 @@ def remove_alias(call: Call) -> Answer:
     return Answer(200, aliases.remove_alias(call.ports, call.caller, call.path["ref"]))
 
 
-def require(call: Call) -> Answer:
+def require(call: Call[api.Require]) -> Answer:
     """Let an alias of the model's name move only to versions with good scores on a dataset. Only for admins."""
     return Answer(200, aliases.require(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def unrequire(call: Call) -> Answer:
+def unrequire(call: Call[api.Unrequire]) -> Answer:
     """Remove requirements of an alias of the model's name. Only for admins."""
     return Answer(200, aliases.unrequire(call.ports, call.caller, call.path["ref"], call.body))
 
@@ -84,45 +84,45 @@ def impact(call: Call) -> Answer:
     return Answer(200, impact_of(call.ports, call.caller, call.path["ref"]))
 
 
-def revoke(call: Call) -> Answer:
+def revoke(call: Call[api.Revoke]) -> Answer:
     """Mark the asset on the ledger, permanently, as not to be used."""
     return Answer(200, recall.revoke(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def attest(call: Call) -> Answer:
+def attest(call: Call[api.Attest]) -> Answer:
     """State on the ledger what came of repeating a training, or of testing a translation on some hardware."""
     return Answer(200, attestations.attest(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def erase(call: Call) -> Answer:
+def erase(call: Call[api.Erase]) -> Answer:
     """Permanently delete the files, metadata and salts of the asset and its translations."""
     return Answer(200, recall.erase(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def prune(call: Call) -> Answer:
+def prune(call: Call[api.Prune]) -> Answer:
     """Show the old versions of a name that nothing needs, or erase the confirmed ones among them."""
     return Answer(200, prune_name(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def create_token(call: Call) -> Answer:
+def create_token(call: Call[api.CreateToken]) -> Answer:
     """Create a token for a machine: a role in one organisation, until a date."""
     return Answer(201, tokens.create(call.ports, call.caller, call.body))
 
 
-def list_tokens(call: Call) -> Answer:
+def list_tokens(call: Call[None, OrganisationQuery]) -> Answer:
     """The valid tokens of an organisation: all for its admins, for others their own."""
     return Answer(200, tokens.listed(call.ports, call.caller, call.query.organisation or None))
 
 
-def revoke_token(call: Call) -> Answer:
+def revoke_token(call: Call[None, OrganisationQuery]) -> Answer:
     """Revoke a token."""
     organisation = call.query.organisation or None
     return Answer(200, tokens.revoke(call.ports, call.caller, call.path["name"], organisation))
 
 
-def audit(call: Call) -> Answer:
+def audit(call: Call[None, AuditQuery]) -> Answer:
     """The audit log of an organisation or an asset, newest first."""
-    query: AuditQuery = call.query
+    query = call.query
     found = operations.audit_log(
         call.ports,
         call.caller,

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+from typing import TypeVar
 
 from polyshare.integrations.huggingface import bodies
 from polyshare.integrations.huggingface.function import HubFunction
@@ -39,15 +38,18 @@ from polyshare.integrations.huggingface.handlers.uploading import (
     verify,
 )
 from polyshare.operations.access import organisation_of
-from polyshare.web.route import Answer, Call, Content, Route
+from polyshare.web.route import Auth, Content, Handler, Route
+
+_Body = TypeVar("_Body")
+_CONTENT = {200: Content}
 
 
-def _get(path: str, handler: Callable[[Call], Answer], query: type[ReadQuery] = ReadQuery) -> Route:
-    return Route("GET", path, handler, {200: Content}, auth="anyone", query=query)
+def _get(path: str, handler: Handler[None, ReadQuery]) -> Route:
+    return Route("GET", path, handler, _CONTENT, auth="anyone", query=ReadQuery)
 
 
-def _post(path: str, handler: Callable[[Call], Answer], body: Any = None, **more: Any) -> Route:
-    return Route("POST", path, handler, {200: Content}, body=body, query=WriteQuery, **more)
+def _post(path: str, handler: Handler[_Body, WriteQuery], body: type[_Body], auth: Auth = "user") -> Route:
+    return Route("POST", path, handler, _CONTENT, body=body, auth=auth, query=WriteQuery)
 
 
 _REPOSITORY = "/api/{kind}/{org}/{name}"
@@ -57,18 +59,18 @@ function = HubFunction(
     "hf",
     [
         _get("/api/whoami-v2", whoami),
-        _get("/api/{kind}", search, SearchQuery),
+        Route("GET", "/api/{kind}", search, _CONTENT, auth="anyone", query=SearchQuery),
         _get(_REPOSITORY, info),
         _get(_REPOSITORY + "/revision/{revision}", info),
         _get(_REPOSITORY + "/tree/{revision}", tree),
         _get(_REPOSITORY + "/tree/{revision}/{path:path}", tree),
-        _post(_REPOSITORY + "/paths-info/{revision}", paths_info, dict, auth="anyone"),
+        _post(_REPOSITORY + "/paths-info/{revision}", paths_info, dict[str, object], auth="anyone"),
         _get(_REPOSITORY + "/auth-check", can_read),
-        Route("GET", _REPOSITORY + "/auth-check/write", can_write, {200: Content}),
-        _get(_REPOSITORY + "/commits/{revision}", history.commits, CommitsQuery),
+        Route("GET", _REPOSITORY + "/auth-check/write", can_write, _CONTENT),
+        Route("GET", _REPOSITORY + "/commits/{revision}", history.commits, _CONTENT, auth="anyone", query=CommitsQuery),
         _get(_REPOSITORY + "/refs", history.refs),
         _post(_REPOSITORY + "/tag/{revision}", history.create_tag, history.Tag),
-        Route("DELETE", _REPOSITORY + "/tag/{revision}", history.delete_tag, {200: Content}),
+        Route("DELETE", _REPOSITORY + "/tag/{revision}", history.delete_tag, _CONTENT),
         _get("/{org}/{name}/resolve/{revision}/{path:path}", resolve),
         _get("/{kind}/{org}/{name}/resolve/{revision}/{path:path}", resolve),
         _post("/api/repos/create", create, bodies.Create),
@@ -76,12 +78,15 @@ function = HubFunction(
         _post(_REPOSITORY + "/preupload/{revision}", preupload, bodies.Preupload),
         _get(_REPOSITORY + "/xet-write-token/{revision}", no_xet),
         *(_post(kind + _LFS + "/batch", start_uploads, bodies.Batch) for kind in ("", "/{kind}")),
-        Route("PUT", PARTS, put_part, {200: Content}, auth="anyone", query=PartQuery, file="*", admit=admit_part),
+        Route("PUT", PARTS, put_part, _CONTENT, auth="anyone", query=PartQuery, file="*", admit=admit_part),
         *(_post(kind + _LFS + "/sent", sent, dict, auth="anyone") for kind in ("", "/{kind}")),
         *(_post(kind + _LFS + "/verify", verify, bodies.Object) for kind in ("", "/{kind}")),
-        _post(
+        Route(
+            "POST",
             _REPOSITORY + "/commit/{revision}",
             commit,
+            _CONTENT,
+            query=WriteQuery,
             file="*",
             admit=lambda call: organisation_of(call.caller, call.path["org"]),
         ),

@@ -25,7 +25,7 @@ class VerifyQuery(Query, frozen=True):
     ] = ""
 
 
-def dataset(call: Call) -> Answer:
+def dataset(call: Call[bodies.ReserveDataset]) -> Answer:
     """Reserve a dataset's id; its files are uploaded to the inbox bucket, below that id."""
     return Answer(201, operations.reserve_dataset(call.ports, call.caller, call.body))
 
@@ -35,12 +35,12 @@ def dataset_bytes(call: Call) -> Answer:
     return _content(call, Kind.DATASET)
 
 
-def model(call: Call) -> Answer:
+def model(call: Call[bodies.ReserveModel]) -> Answer:
     """Reserve an id for a model with its dataset and training image; /train registers it."""
     return Answer(201, operations.reserve_model(call.ports, call.caller, call.body))
 
 
-def unverified(call: Call) -> Answer:
+def unverified(call: Call[bodies.ReserveUnverified]) -> Answer:
     """Reserve an id for a model trained elsewhere; PUT registers it."""
     return Answer(201, operations.reserve_unverified(call.ports, call.caller, call.body))
 
@@ -77,7 +77,7 @@ def metadata(call: Call) -> Answer:
     return Answer(200, operations.describe(call.ports, call.caller, call.path["id"]))
 
 
-def train(call: Call) -> Answer:
+def train(call: Call[dict[str, Any]]) -> Answer:
     """Register a reserved model with these hyperparameters and start its training. Idempotent."""
     parameters = call.body
     if set(parameters) == {"params"} and isinstance(parameters["params"], dict):
@@ -85,7 +85,7 @@ def train(call: Call) -> Answer:
     return Answer(202, operations.train(call.ports, call.caller, call.path["id"], parameters))
 
 
-def find_contract(call: Call) -> Answer:
+def find_contract(call: Call[bodies.FindContract]) -> Answer:
     """The contract of an asset. It exists since the registration; this call does not create one."""
     return Answer(200, operations.contract_of(call.ports, call.caller, call.path["type"], call.body))
 
@@ -95,9 +95,9 @@ def read_contract(call: Call) -> Answer:
     return Answer(200, operations.read_contract(call.ports, call.caller, call.path["type"], call.path["address"]))
 
 
-def verify_contract(call: Call) -> Answer:
+def verify_contract(call: Call[None, VerifyQuery]) -> Answer:
     """Whether the contract at an address commits to content with this hash, checked on a ledger node."""
-    query: VerifyQuery = call.query
+    query = call.query
     if not query.res_hash:
         raise Invalid("set the hash to compare with ?res_hash=")
     return Answer(

@@ -1,6 +1,6 @@
 """prove: proofs of the ledger's state for verifiers, and what they have to trust."""
 
-from typing import Annotated, Any
+from typing import Annotated
 
 from msgspec import Meta
 
@@ -26,17 +26,17 @@ def trust_root(call: Call) -> Answer:
     return Answer(200, trust(call.ports))
 
 
-def state(call: Call) -> Answer:
+def state(call: Call[None, ProofQuery]) -> Answer:
     """A proof of the current state of a contract and of its ancestors. Everything in it is public on the ledger.
 
     `pinned` is the block at which the caller pinned the validators, `logged` the size of the log that it saw last.
     With `move`, the proof also shows whether that move of an alias is the newest one.
     """
-    query: ProofQuery = call.query
+    query = call.query
     return Answer(200, proof(call.ports, call.path["address"], query.pinned, query.logged, query.move))
 
 
-def records(call: Call) -> Answer:
+def records(call: Call[None, CursorQuery]) -> Answer:
     """The contracts of all assets and moves of aliases on the ledger, with their numbers, for an audit. No names."""
     return Answer(200, all_records(call.ports, call.query.cursor))
 
@@ -52,7 +52,7 @@ def abi(call: Call) -> Answer:
     return Answer(200, {label: artifacts.load(name).abi for label, name in names.items()})
 
 
-def ledger(call: Call) -> Answer:
+def ledger(call: Call[object]) -> Answer:
     """Ethereum's JSON-RPC, for web3: only reading, and logs of at most 1,000 blocks at a time."""
     return Answer(200, call.ports.ledger().forward(call.body))
 
@@ -63,7 +63,7 @@ function = ApiFunction(
         Route("GET", "/trust-root", trust_root, {200: api.TrustRootDocument}, auth="anyone"),
         Route("GET", "/proof/{address}", state, {200: api.LedgerProof}, auth="anyone", query=ProofQuery),
         Route("GET", "/abi", abi, {200: object}, auth="anyone"),
-        Route("POST", "/ledger", ledger, {200: object}, body=Any),
+        Route("POST", "/ledger", ledger, {200: object}, body=object),
         Route("GET", "/records", records, {200: api.Records}, query=CursorQuery),
         Route("GET", "/{ref}", get, {200: api.ContractState}, auth="anyone"),
     ],

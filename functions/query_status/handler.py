@@ -22,9 +22,9 @@ class StatusQuery(Query, frozen=True):
     since: _Since = _NO_CURSOR
 
 
-async def get(call: Call) -> Answer:
+async def get(call: Call[None, StatusQuery]) -> Answer:
     """The current status; with `wait`, the next status after the cursor `since`."""
-    query: StatusQuery = call.query
+    query = call.query
     end = asyncio.get_running_loop().time() + query.wait
     while True:
         found = await in_thread(lambda: status(call.ports, call.caller, call.path["ref"]))

@@ -1,7 +1,5 @@
 """register_dataset: registers datasets from HTTP requests and from the inbox bucket."""
 
-from typing import Any
-
 from polyshare import api
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind
@@ -18,12 +16,12 @@ from polyshare.web.function import EventFunction
 from polyshare.web.route import Answer, Call, Route
 
 
-def post(call: Call) -> Answer:
+def post(call: Call[api.RegisterDataset | None]) -> Answer:
     """Register a dataset: 201 if all files are in the form or already stored, else 202 with the files to upload."""
     return register_request(call, Kind.DATASET, register)
 
 
-def inbox(call: Call) -> Answer:
+def inbox(call: Call[api.AskInboxCredentials]) -> Answer:
     """The organisation's credentials for the inbox bucket."""
     organisation = organisation_of(call.caller, call.body.organisation)
     credentials = call.ports.inbox_credentials(organisation)
@@ -31,7 +29,7 @@ def inbox(call: Call) -> Answer:
     return Answer(200, credentials)
 
 
-def notified(call: Call) -> Answer:
+def notified(call: Call[object]) -> Answer:
     """Accept an inbox notification in the store's own format, or as CloudEvents."""
     if not isinstance(call.body, dict | list):
         raise Invalid("a notification must be a JSON object or a list")
@@ -55,7 +53,7 @@ function = EventFunction(
     routes=[
         Route("POST", "/", post, {201: api.Registered, 202: api.Uploading}, body=api.RegisterDataset, file="file"),
         Route("POST", "/inbox", inbox, {200: api.InboxCredentials}, body=api.AskInboxCredentials),
-        Route("POST", "/notifications", notified, {200: api.Subscribed, 204: None}, body=Any, auth="platform"),
+        Route("POST", "/notifications", notified, {200: api.Subscribed, 204: None}, body=object, auth="platform"),
         Route("POST", "/{id}/urls", upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),
         Route("POST", "/{id}/confirm", confirm_upload, {201: api.Registered, 202: api.Uploading}),
     ],

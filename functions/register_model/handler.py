@@ -20,17 +20,17 @@ class EnvironmentQuery(Query, frozen=True):
     image: Annotated[str, Meta(description="environment, such as uv:sklearn")] = ""
 
 
-def post(call: Call) -> Answer:
+def post(call: Call[api.RegisterModel | None]) -> Answer:
     """Register a model and train it on a dataset. Returns its UUID and contract before the training starts."""
     return register_request(call, Kind.MODEL, register)
 
 
-def imported(call: Call) -> Answer:
+def imported(call: Call[api.RegisterImportedModel | None]) -> Answer:
     """Register a model trained elsewhere; its record says so."""
     return register_request(call, Kind.IMPORTED_MODEL, register_imported)
 
 
-def environment(call: Call) -> Answer:
+def environment(call: Call[None, EnvironmentQuery]) -> Answer:
     """The Python version, platform and packages of a uv: environment, to resolve requirements for it."""
     return Answer(200, describe(call.query.image))
 

@@ -11,19 +11,19 @@ from polyshare.web.query import CursorQuery
 from polyshare.web.route import Answer, Call, Route
 
 
-def post(call: Call) -> Answer:
+def post(call: Call[api.Translate]) -> Answer:
     """Translate a model. A repeated request returns the same UUID."""
     answer, is_new = register_translation(call.ports, call.caller, call.body)
     return Answer(201 if is_new else 200, answer)
 
 
-def conform(call: Call) -> Answer:
+def conform(call: Call[api.Conform]) -> Answer:
     """Record a translation's test on some hardware, as an attestation. A repeated request returns the first."""
     answer, is_new = conformance.conform(call.ports, call.caller, call.path["ref"], call.body)
     return Answer(201 if is_new else 200, answer)
 
 
-def conformances(call: Call) -> Answer:
+def conformances(call: Call[None, CursorQuery]) -> Answer:
     """The conformance statements of a translation, or of a model's translations; newest first."""
     return Answer(200, conformance.listing(call.ports, call.caller, call.path["ref"], call.query.cursor))
 

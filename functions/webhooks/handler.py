@@ -8,7 +8,7 @@ from polyshare.web.function import EventFunction
 from polyshare.web.route import Answer, Call, Route
 
 
-def add(call: Call) -> Answer:
+def add(call: Call[api.AddWebhook]) -> Answer:
     """Subscribe to events. The answer has the secret of the signatures. A repeated request returns the same webhook."""
     return Answer(201, subscriptions.add(call.ports, call.caller, call.body))
 

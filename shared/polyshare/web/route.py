@@ -4,24 +4,37 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeAlias, overload
+
+from typing_extensions import TypeVar  # typing's own has no defaults before Python 3.13
 
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.web.query import Query
 
 Auth = Literal["user", "anyone", "job", "platform"]  # platform: see notifiers.check_notifier
+Method = Literal["GET", "POST", "PUT", "DELETE"]
+StatusTypes: TypeAlias = Mapping[int, type[Any] | None]  # the type of an answer's body, by its status
+
+_Body_co = TypeVar("_Body_co", covariant=True, default=object)
+_Query_co = TypeVar("_Query_co", covariant=True, bound=Query, default=Query)
+_Body = TypeVar("_Body")
+_Query = TypeVar("_Query", bound=Query)
 
 
 @dataclass(frozen=True, slots=True)
-class Call:
-    """A parsed request, as passed to a route's handler."""
+class Call(Generic[_Body_co, _Query_co]):
+    """A parsed request, as passed to a route's handler.
+
+    A handler states the input that it reads: `Call[api.Share]` for a body, `Call[None, CursorQuery]` for a query, or
+    `Call[Body, SomeQuery]` for both. A plain `Call` fits every route, and has neither to read.
+    """
 
     ports: Ports
     caller: Caller
     path: Mapping[str, str]
-    query: Any  # a value of the route's type `query`
-    body: Any
+    query: _Query_co
+    body: _Body_co
     token: str  # a job's token, or ""
     idempotency_key: str | None
     stream: Iterator[bytes] | None = None  # instead of `body`, if the request has files
@@ -53,19 +66,93 @@ class Answer:
     body: Any = None
 
 
-Handler = Callable[[Call], Answer | Awaitable[Answer]]
+Handler: TypeAlias = Callable[[Call[_Body, _Query]], Answer | Awaitable[Answer]]
+Admit: TypeAlias = Callable[[Call[None, _Query]], object]
 
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """One operation of a function. `answers` (status → type) describes its responses for OpenAPI."""
+    """One operation of a function. mypy checks that the handler takes the route's `body` and `query`."""
 
-    method: Literal["GET", "POST", "PUT", "DELETE"]
+    method: Method
     path: str  # each {parameter} is one URL-encoded segment; {ref} can be two
-    handler: Handler
-    answers: Mapping[int, type[Any] | None]
-    body: Any = None  # a type
+    handler: Handler[Any, Any]
+    answers: StatusTypes  # for OpenAPI
+    body: type[Any] | None = None
     auth: Auth = "user"
     query: type[Query] = Query
     file: str = ""  # name of the file field of a multipart/form-data body, which may replace `body`; * for any body
-    admit: Callable[[Call], object] | None = None  # access check before the body is read
+    admit: Admit[Any] | None = None  # access check before the body is read
+
+    if TYPE_CHECKING:
+        # With one generic signature, mypy would accept any handler if `body` or `query` is left out.
+
+        @overload  # neither a body nor a query
+        def __init__(
+            self,
+            method: Method,
+            path: str,
+            handler: Handler[None, Query],
+            answers: StatusTypes,
+            *,
+            auth: Auth = ...,
+            file: str = ...,
+            admit: Admit[Query] = ...,
+        ) -> None: ...
+
+        @overload  # a query
+        def __init__(
+            self,
+            method: Method,
+            path: str,
+            handler: Handler[None, _Query],
+            answers: StatusTypes,
+            *,
+            query: type[_Query],
+            auth: Auth = ...,
+            file: str = ...,
+            admit: Admit[_Query] = ...,
+        ) -> None: ...
+
+        @overload  # a body
+        def __init__(
+            self,
+            method: Method,
+            path: str,
+            handler: Handler[_Body, Query],
+            answers: StatusTypes,
+            *,
+            body: type[_Body],
+            auth: Auth = ...,
+            admit: Admit[Query] = ...,
+        ) -> None: ...
+
+        @overload  # a body and a query
+        def __init__(
+            self,
+            method: Method,
+            path: str,
+            handler: Handler[_Body, _Query],
+            answers: StatusTypes,
+            *,
+            body: type[_Body],
+            query: type[_Query],
+            auth: Auth = ...,
+            admit: Admit[_Query] = ...,
+        ) -> None: ...
+
+        @overload  # a body, or a form with files in its place
+        def __init__(
+            self,
+            method: Method,
+            path: str,
+            handler: Handler[_Body | None, Query],
+            answers: StatusTypes,
+            *,
+            body: type[_Body],
+            file: str,
+            auth: Auth = ...,
+            admit: Admit[Query] = ...,
+        ) -> None: ...
+
+        def __init__(self, *arguments: Any, **options: Any) -> None: ...

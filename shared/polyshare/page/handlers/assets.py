@@ -47,7 +47,7 @@ class AssetQuery(Query, frozen=True):
     start: Annotated[int, Meta(ge=0, le=10**8)] = 0
 
 
-def asset(call: Call) -> Answer:
+def asset(call: Call[None, AssetQuery]) -> Answer:
     """An asset's state and headline metrics, and one of its tabs."""
     ports, caller = call.ports, call.caller
     status = status_of(ports, caller, call.path["ref"])
@@ -155,10 +155,10 @@ def _card(call: Call, document: api.AssetDocument) -> dict[str, Any]:
     return {"preview": preview}
 
 
-def _files(call: Call, document: api.AssetDocument) -> dict[str, Any]:
+def _files(call: Call[None, AssetQuery], document: api.AssetDocument) -> dict[str, Any]:
     """One page of the files whose paths have the text `q`."""
     parts = [part for part in ("main", "source", "report") if files_of(document, part)] or ["main"]
-    query: AssetQuery = call.query
+    query = call.query
     part = query.part if query.part in parts else parts[0]
     text, start = query.q, query.start
     with closing(each_file(call.ports, call.caller, document.id, part)) as files:
@@ -185,7 +185,7 @@ def _scores(call: Call, status: api.Status) -> dict[str, Any]:
     return {"evaluations": evaluations(call.ports, call.caller, status.id)}
 
 
-def _leaderboard(call: Call, status: api.Status) -> dict[str, Any]:
+def _leaderboard(call: Call[None, AssetQuery], status: api.Status) -> dict[str, Any]:
     """The rankings, and the evaluations without a place in them, such as those of a partner's models."""
     found = leaderboard(call.ports, call.caller, status.id, call.query.sort)
     ranked = {place.evaluation.id for ranking in found.rankings for place in ranking.places}

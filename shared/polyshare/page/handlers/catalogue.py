@@ -49,9 +49,9 @@ class CompareQuery(Query, frozen=True):
     refs: str = ""  # comma-separated
 
 
-def home(call: Call) -> Answer:
+def home(call: Call[None, HomeQuery]) -> Answer:
     """Search the assets that the caller can read."""
-    query: HomeQuery = call.query
+    query = call.query
     text = query.q.strip()
     if looks_like_an_id(text):
         return Answer(303, Redirect(path_of(text)))
@@ -73,14 +73,14 @@ def home(call: Call) -> Answer:
     return Answer(200, Page("home.html", values))
 
 
-def choose(call: Call) -> Answer:
+def choose(call: Call[dict[str, str | list[str]]]) -> Answer:
     """Compare the assets that are ticked in a list, the oldest first: UUIDs begin with their time."""
     refs = call.body.get("refs", [])
     joined = refs if isinstance(refs, str) else ",".join(sorted(refs))
     return Answer(303, Redirect("/compare?" + urlencode({"refs": joined})))
 
 
-def compare(call: Call) -> Answer:
+def compare(call: Call[None, CompareQuery]) -> Answer:
     """Assets side by side, and the differences of their code or files from those of the first."""
     references = [ref for ref in call.query.refs.split(",") if ref]
     if len(references) > _MOST_COMPARED:

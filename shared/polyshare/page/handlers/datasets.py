@@ -22,13 +22,13 @@ def add(call: Call) -> Answer:
     return Answer(200, Page("add.html", store=f"{store.scheme}://{store.netloc}"))
 
 
-def left_out(call: Call) -> Answer:
+def left_out(call: Call[api.Paths]) -> Answer:
     """Those of a folder's paths that the command line would not register."""
     takes = Selection().takes
     paths = [path for path in call.body.paths if is_own(path.partition("/")[0]) or not takes(path)]
     return Answer(200, api.Paths(paths))
 
 
-def add_dataset(call: Call) -> Answer:
+def add_dataset(call: Call[api.RegisterDataset]) -> Answer:
     """Register the files that a browser sends: as register_dataset does."""
     return registration(register_dataset(call.ports, call.caller, call.body, call.idempotency_key))

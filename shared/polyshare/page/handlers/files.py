@@ -14,6 +14,7 @@ from polyshare.page import formats, runtime
 from polyshare.page.answers import File, Page
 from polyshare.page.views import sections, trial
 from polyshare.web.files import downloads
+from polyshare.web.files.downloads import ArchiveQuery, FileQuery
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
@@ -22,17 +23,17 @@ class MediaQuery(Query, frozen=True):
     path: str = ""
 
 
-def download(call: Call) -> Answer:
+def download(call: Call[None, FileQuery]) -> Answer:
     """One file, as fetch_asset sends it."""
     return _private(downloads.file(call))
 
 
-async def archive(call: Call) -> Answer:
+async def archive(call: Call[None, ArchiveQuery]) -> Answer:
     """The files and polyshare.json, which verifies them, as fetch_asset sends them."""
     return _private(await downloads.proven(call, lambda: call.path["ref"], _archive_name))
 
 
-def file(call: Call) -> Answer:
+def file(call: Call[None, MediaQuery]) -> Answer:
     """An image or a sound of an asset."""
     path = call.query.path
     kind = sections.media_type(path)

@@ -23,7 +23,7 @@ def impact(call: Call) -> Answer:
     return Answer(200, Page("revoke.html", values))
 
 
-def act(call: Call) -> Answer:
+def act(call: Call[dict[str, str]]) -> Answer:
     """Cancel, share, unshare or revoke an asset, or change who can see it."""
     ports, caller, ref, form = call.ports, call.caller, call.path["ref"], call.body
     organisation, tab = form.get("organisation", "").strip(), "?tab=settings"

@@ -27,7 +27,7 @@ class SignedInQuery(Query, frozen=True):
     error_description: str = "sign in again"
 
 
-def offer_link(call: Call) -> Answer:
+def offer_link(call: Call[api.AskSignInCode]) -> Answer:
     """A code that signs a browser in once, with the token of this request."""
     if not call.authorization.startswith("Bearer "):
         raise Unauthenticated("this needs a token: run polyshare login")
@@ -40,14 +40,14 @@ def invitation(call: Call) -> Answer:
     return Answer(200, codes.invitation(call.ports))
 
 
-def join(call: Call) -> Answer:
+def join(call: Call[api.SignInCode]) -> Answer:
     """The token of an invitation, once."""
     token = codes.redeem(call.ports, call.body.code)
     user = caller_of(call.ports, f"Bearer {token}", call.ports.clock.now())
     return Answer(200, api.Joined(token, next(iter(user.organisations), None)))
 
 
-def use_link(call: Call) -> Answer:
+def use_link(call: Call[None, LinkQuery]) -> Answer:
     """Ask whether to sign in with a one-time link: it may be from somebody else, who wants what is then registered."""
     code = call.query.code
     token = codes.redeem(call.ports, code, keep=True)
@@ -56,7 +56,7 @@ def use_link(call: Call) -> Answer:
     return Answer(200, Page("sign-in.html", values))
 
 
-def begin_session(call: Call) -> Answer:
+def begin_session(call: Call[dict[str, str]]) -> Answer:
     """Sign in with a one-time link."""
     token = codes.redeem(call.ports, call.body.get("code", ""))
     return Answer(303, Redirect("/", session=sessions.begin(call.ports, {"access_token": token})))
@@ -70,9 +70,9 @@ def issuer(call: Call) -> Answer:
     return Answer(303, Redirect(address, secret=secret))
 
 
-def signed_in(call: Call) -> Answer:
+def signed_in(call: Call[None, SignedInQuery]) -> Answer:
     """The way back from the issuer."""
-    query: SignedInQuery = call.query
+    query = call.query
     if query.code is None:
         raise Unauthenticated(f"the issuer refused this sign-in: {query.error_description}")
     secret = cookie(call.headers, SIGN_IN_COOKIE)

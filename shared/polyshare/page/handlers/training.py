@@ -37,7 +37,7 @@ class TrainQuery(Query, frozen=True):
     like: str = ""  # the model whose training is repeated
 
 
-def train(call: Call) -> Answer:
+def train(call: Call[None, TrainQuery]) -> Answer:
     """A form for a training, filled in with the request of an earlier one."""
     check_publisher(call.caller)
     known = {"dataset": call.query.dataset}
@@ -57,9 +57,9 @@ def train(call: Call) -> Answer:
     return Answer(200, _form(known, like))
 
 
-def start_training(call: Call) -> Answer:
+def start_training(call: Call[dict[str, str]]) -> Answer:
     """Register a model and train it. A browser gets a refused form back, with the reason."""
-    form: dict[str, str] = call.body
+    form = call.body
     check_publisher(call.caller)
     like = document_of(call.ports, call.caller, form["like"]) if form.get("like") else None
     request = training_of(like) if like else {}

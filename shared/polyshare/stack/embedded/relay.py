@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from starlette.requests import Request
 from starlette.routing import Route as Mounted
 
@@ -14,7 +12,7 @@ from polyshare.web.route import Answer, Call, Route
 PATH = "/ledger"
 
 
-def read(call: Call) -> Answer:
+def read(call: Call[object]) -> Answer:
     return Answer(200, call.ports.ledger().forward(call.body))
 
 
@@ -23,7 +21,7 @@ class _UnlimitedFunction(ApiFunction):
         """There is no limit, because clients of JSON-RPC repeat no request after a 429."""
 
 
-function = _UnlimitedFunction("ledger", [Route("POST", PATH, read, {200: None}, body=Any, auth="anyone")])
+function = _UnlimitedFunction("ledger", [Route("POST", PATH, read, {200: None}, body=object, auth="anyone")])
 
 
 def relay_routes() -> list[Mounted]:

@@ -34,7 +34,7 @@ class ArchiveQuery(Query, frozen=True):
     wait: Wait = 10.0
 
 
-def file(call: Call) -> Answer:
+def file(call: Call[None, FileQuery]) -> Answer:
     """One file, or a range of it. The ETag is its SHA-256."""
     path, part = call.path["path"], call.query.part
     key, found = open_file(call.ports, call.caller, call.path["ref"], path, part)
@@ -46,7 +46,9 @@ def archive_name(found: AssetDocument) -> str:
     return f"{found.name}@{found.version}" if found.name else found.id
 
 
-async def proven(call: Call, ref: Callable[[], str], name_of: Callable[[AssetDocument], str] = archive_name) -> Answer:
+async def proven(
+    call: Call[None, ArchiveQuery], ref: Callable[[], str], name_of: Callable[[AssetDocument], str] = archive_name
+) -> Answer:
     """An asset's archive. Waits a little, because a script downloads an asset before the ledger has it."""
     end = time.monotonic() + call.query.wait
     while True:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Callable
+from collections.abc import Mapping
 from contextlib import ExitStack
-from typing import Any, TypeAlias, get_args, get_origin, get_type_hints
+from typing import Any, Protocol, TypeVar, get_args, get_origin, get_type_hints
 
 import msgspec
 
 from polyshare import api
-from polyshare.domain.assets import Kind, check_name
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller, Kind, check_name
 from polyshare.domain.documents import utf8
 from polyshare.domain.manifest import check_path
 from polyshare.domain.values import read_metadata, read_pairs, read_parameter
@@ -21,7 +22,8 @@ from polyshare.web.files.form import FormPart, form_parts
 from polyshare.web.files.uploads import registration
 from polyshare.web.route import Answer, Call
 
-Register: TypeAlias = Callable[..., api.Registered | api.Uploading]
+_Body = TypeVar("_Body", bound=api.Registration)
+_Body_contra = TypeVar("_Body_contra", bound=api.Registration, contravariant=True)
 _FORMS: dict[Kind, tuple[type[api.Registration], str]] = {  # the body, and its list of files
     Kind.DATASET: (api.RegisterDataset, "files"),
     Kind.IMPORTED_MODEL: (api.RegisterImportedModel, "files"),
@@ -30,10 +32,26 @@ _FORMS: dict[Kind, tuple[type[api.Registration], str]] = {  # the body, and its 
 _LARGEST_TEXT = 1024 * 1024  # bytes of all fields
 
 
-def register_request(call: Call, kind: Kind, register: Register) -> Answer:
+class Register(Protocol[_Body_contra]):
+    """An operation that registers an asset. `stored` has the files that were sent under the `reserved` id."""
+
+    def __call__(
+        self,
+        ports: Ports,
+        caller: Caller,
+        body: _Body_contra,
+        key: str | None,
+        *,
+        reserved: str | None = None,
+        stored: Mapping[str, str] = {},
+    ) -> api.Registered | api.Uploading: ...
+
+
+def register_request(call: Call[_Body | None], kind: Kind, register: Register[_Body]) -> Answer:
     """Register an asset from a JSON body or a form."""
-    if call.stream is None:
+    if call.body is not None:
         return registration(register(call.ports, call.caller, call.body, call.idempotency_key))
+    assert call.stream is not None
     fields, files, staging = _Fields(*_FORMS[kind]), list[api.File](), None
     with ExitStack() as stack:
         for part in form_parts(call.headers, call.stream):
@@ -50,8 +68,10 @@ def register_request(call: Call, kind: Kind, register: Register) -> Answer:
             files.append(staging.add(path, part.content))
         if not files and kind != Kind.MODEL:
             raise Invalid("the form has no file: add one, as with curl -F file=@data.csv")
-        staged = {"reserved": staging.id, "stored": staging.stored} if staging else {}
-        return registration(register(call.ports, call.caller, fields.body(files), call.idempotency_key, **staged))
+        reserved, stored = (staging.id, staging.stored) if staging else (None, {})
+        body = fields.body(files)
+        answer = register(call.ports, call.caller, body, call.idempotency_key, reserved=reserved, stored=stored)
+        return registration(answer)
 
 
 class _Fields:

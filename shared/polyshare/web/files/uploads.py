@@ -14,7 +14,7 @@ def registration(answer: api.Registered | api.Uploading) -> Answer:
     return Answer(201 if isinstance(answer, api.Registered) else 202, answer)
 
 
-def upload_urls(call: Call) -> Answer:
+def upload_urls(call: Call[api.AskUploadUrls]) -> Answer:
     """Presigned PUT URLs for the parts of an upload."""
     with call.ports.catalogue.reading() as connection:
         asset = uploading(connection, call.caller, call.path["id"])

@@ -6,6 +6,7 @@ import inspect
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 import msgspec
 from starlette.requests import Request
@@ -114,7 +115,7 @@ class ApiFunction(Function):
 
     async def _read_call(
         self, route: Route, request: Request, headers: Mapping[str, str], parameters: Mapping[str, str]
-    ) -> Call:
+    ) -> Call[None]:
         """Authenticate the caller, and read all of the request except its body."""
         ports = ports_of(request)
         authorization = await self.authorization(request, headers)
@@ -141,7 +142,7 @@ class ApiFunction(Function):
             headers=headers,
         )
 
-    async def _run_handler(self, route: Route, request: Request, call: Call) -> Answer:
+    async def _run_handler(self, route: Route, request: Request, call: Call[Any]) -> Answer:
         """Run the route's access check, and then its handler with the body."""
         if route.admit is not None:
             await in_thread(partial(route.admit, call))

@@ -7,6 +7,7 @@ from typing import Any
 from msgspec import Struct
 
 from polyshare.catalogue.assets import Asset
+from polyshare.integrations.huggingface.handlers.queries import CommitsQuery
 from polyshare.integrations.huggingface.operations import refs as hub_refs
 from polyshare.integrations.huggingface.operations import repositories
 from polyshare.integrations.huggingface.protocol import as_json, as_time, endpoint, named, warning
@@ -18,7 +19,7 @@ class Tag(Struct):
     message: str | None = None
 
 
-def commits(call: Call) -> Answer:
+def commits(call: Call[None, CommitsQuery]) -> Answer:
     """A page of the versions up to a revision, newest first."""
     kind, name = named(call)
     size = max(1, call.query.limit)
@@ -38,7 +39,7 @@ def refs(call: Call) -> Answer:
     return Answer(200, as_json({"branches": branches, "tags": tags, "converts": [], "pullRequests": []}))
 
 
-def create_tag(call: Call) -> Answer:
+def create_tag(call: Call[Tag]) -> Answer:
     """Set a new alias."""
     hub_refs.create_tag(call.ports, call.caller, *named(call), call.path["revision"], call.body.tag)
     headers = warning("the message of a tag is not stored: use commit_message") if call.body.message else {}

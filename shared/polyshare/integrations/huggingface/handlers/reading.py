@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from polyshare import api
 from polyshare.disk.packs import LARGEST_FILE
 from polyshare.errors import Unauthenticated
+from polyshare.integrations.huggingface.handlers.queries import ReadQuery
 from polyshare.integrations.huggingface.operations import repositories
 from polyshare.integrations.huggingface.protocol import as_json, as_time, named, tags_of
 from polyshare.operations.access import organisation_of
@@ -15,7 +16,7 @@ from polyshare.web.files.downloads import ranged
 from polyshare.web.route import Answer, Call, Content
 
 
-def info(call: Call) -> Answer:
+def info(call: Call[None, ReadQuery]) -> Answer:
     """A repository and its files."""
     found = _repository(call)
     detailed = call.query.blobs.lower() == "true"
@@ -30,13 +31,13 @@ def info(call: Call) -> Answer:
     return Answer(200, as_json({**about, "modelId": found.name, "disabled": False, "gated": False}))
 
 
-def tree(call: Call) -> Answer:
+def tree(call: Call[None, ReadQuery]) -> Answer:
     """The files in a folder."""
     recursive = call.query.recursive.lower() in ("true", "1")
     return Answer(200, as_json(list(_repository(call).entries(call.path.get("path", ""), recursive=recursive))))
 
 
-def paths_info(call: Call) -> Answer:
+def paths_info(call: Call[dict[str, object]]) -> Answer:
     """Some files and folders, by their paths."""
     found, wanted = _repository(call), call.body.get("paths", [])
     if not isinstance(wanted, list):

@@ -16,9 +16,9 @@ from polyshare.web.route import Answer, Call
 _MOST_PAGES = 50  # for each kind of asset
 
 
-def search(call: Call) -> Answer:
+def search(call: Call[None, SearchQuery]) -> Answer:
     """Search models or datasets by name and by the tags of their cards. The most recently changed comes first."""
-    query: SearchQuery = call.query
+    query = call.query
     kinds, limit = repositories.kinds(call.path["kind"]), query.limit or None
     words = [word.rpartition("/")[2].lower() for word in query.search.split(",")]
     wanted = set(filter(None, query.filter.lower().split(",")))
@@ -34,7 +34,9 @@ def search(call: Call) -> Answer:
     return Answer(200, as_json(shown[:limit], warning(". ".join(notes)) if notes else {}))
 
 
-def _usable(call: Call, kind: Kind, word: str, limit: int | None, notes: list[str]) -> Iterator[Listed]:
+def _usable(
+    call: Call[None, SearchQuery], kind: Kind, word: str, limit: int | None, notes: list[str]
+) -> Iterator[Listed]:
     """The usable versions of the first `limit` names, or more."""
     author, cursor, names = call.query.author, "", set[tuple[str, str]]()
     for _ in range(_MOST_PAGES):

@@ -11,8 +11,9 @@ from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.integrations.huggingface.bodies import Create
+from polyshare.integrations.huggingface.bodies import Batch, Create, Object, Preupload
 from polyshare.integrations.huggingface.handlers.gitignore import GitIgnore
+from polyshare.integrations.huggingface.handlers.queries import PartQuery, WriteQuery
 from polyshare.integrations.huggingface.operations import commits, large_files, reservations
 from polyshare.integrations.huggingface.operations import parts as hub_parts
 from polyshare.integrations.huggingface.operations.changes import is_left_out
@@ -24,9 +25,9 @@ PARTS = "/api/lfs/parts"
 _SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files before it commits them
 
 
-def create(call: Call) -> Answer:
+def create(call: Call[Create]) -> Answer:
     """Reserve a name."""
-    body: Create = call.body
+    body = call.body
     public = body.visibility == "public" or body.private is False
     name, is_new = reservations.create(
         call.ports,
@@ -45,7 +46,7 @@ def validate_yaml(call: Call) -> Answer:
     return Answer(200, as_json({"errors": [], "warnings": []}))
 
 
-def preupload(call: Call) -> Answer:
+def preupload(call: Call[Preupload]) -> Answer:
     """How to send each file: in the commit, or before it."""
     kind, name = named(call)
     base = reservations.newest(call.ports, call.caller, kind, name)
@@ -66,7 +67,7 @@ def preupload(call: Call) -> Answer:
     return Answer(200, as_json({"files": files}, _left_out(ignored)))
 
 
-def start_uploads(call: Call) -> Answer:
+def start_uploads(call: Call[Batch]) -> Answer:
     """URLs for files that are sent before the commit, in Git LFS's form with the Hub's extension for large files."""
     kind, name = named(call)
     wanted = list({one.oid: one for one in call.body.objects}.values())  # clients list a file once for each path
@@ -81,11 +82,11 @@ def start_uploads(call: Call) -> Answer:
     return Answer(200, as_json({"transfer": "multipart", "objects": objects}))
 
 
-def admit_part(call: Call) -> None:
+def admit_part(call: Call[None, PartQuery]) -> None:
     hub_parts.admit(call.ports, call.query.ticket)
 
 
-def put_part(call: Call) -> Answer:
+def put_part(call: Call[None, PartQuery]) -> Answer:
     """Store a part of a large file. Clients require an ETag, but the registry doesn't use it."""
     assert call.stream is not None
     hub_parts.put(call.ports, call.query.ticket, call.stream)
@@ -97,13 +98,13 @@ def sent(call: Call) -> Answer:
     return Answer(200, as_json({}))
 
 
-def verify(call: Call) -> Answer:
+def verify(call: Call[Object]) -> Answer:
     """Check a file in the store."""
     large_files.check(call.ports, call.caller, *named(call), call.body)
     return Answer(200, as_json({}))
 
 
-def commit(call: Call) -> Answer:
+def commit(call: Call[None, WriteQuery]) -> Answer:
     """Register the next version."""
     kind, name = named(call)
     if call.path["revision"] != "main" or call.query.create_pr:
