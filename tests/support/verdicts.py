@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import subprocess
 import tempfile
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -32,10 +33,17 @@ def judge(found: Case, folder: Path, **options: Any) -> Report:
 
 def in_javascript(cases: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Verify cases with the verifier for browsers."""
-    command = ["node", str(ROOT / "tests" / "support" / "verify_cases.mjs"), str(PAGE)]
-    done = subprocess.run(command, input=json.dumps(cases), capture_output=True, text=True, timeout=120, check=True)
-    found: list[dict[str, Any]] = json.loads(done.stdout)
+    node = _node()
+    print(json.dumps(cases), file=node.stdin, flush=True)
+    found: list[dict[str, Any]] = json.loads(node.stdout.readline())
     return found
+
+
+@cache
+def _node() -> subprocess.Popen[str]:
+    """One process for all cases: starting Node and compiling the verifier takes much longer than a case."""
+    command = ["node", str(ROOT / "tests" / "support" / "verify_cases.mjs"), str(PAGE)]
+    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
 def verdicts() -> dict[str, Any]:

@@ -1,12 +1,13 @@
-// Verifies each case on stdin (trust, document, files) with the verifier in verify.html, and prints its claims.
+// Each line on stdin is a list of cases (trust, document, files). Prints a line with the reports of the verifier in verify.html.
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
 
 const [, bundle] = /<script id="verifier">([^]*?)<\/script>/.exec(readFileSync(process.argv[2], 'utf8'))
 const { parse, verify } = new Function(`${bundle}; return polyshareVerifier`)()
 const digest = (text) => ({ size: Buffer.byteLength(text), sha256: createHash('sha256').update(text).digest('hex') })
 
-const results = JSON.parse(readFileSync(0, 'utf8')).map(({ trust, document, files, listing = null, partial, allow_revoked: allowRevoked }) => {
+function judge({ trust, document, files, listing = null, partial, allow_revoked: allowRevoked }) {
   const hashed = Object.fromEntries(Object.entries(files).map(([path, text]) => [path, digest(text)]))
   try {
     const parsed = parse(typeof document === 'string' ? document : JSON.stringify(document))
@@ -15,5 +16,8 @@ const results = JSON.parse(readFileSync(0, 'utf8')).map(({ trust, document, file
   } catch (error) {
     return { exitCode: 2, vouched: null, claims: [], error: error.message }
   }
-})
-console.log(JSON.stringify(results))
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  console.log(JSON.stringify(JSON.parse(line).map(judge)))
+}
