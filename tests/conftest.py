@@ -10,12 +10,12 @@ import signal
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import httpx
 import hypothesis
 import py_ecc  # noqa: F401
 import pytest
-from playwright.sync_api import Browser, sync_playwright
 
 from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
@@ -25,6 +25,12 @@ from tests.support.paths import BIN, CACHE
 from tests.support.postgres_server import MakeDatabase
 from tests.support.seed import SEED
 from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
+
+if TYPE_CHECKING:
+    from playwright.sync_api import Browser
+
+# By default, the garbage collector runs after 700 new objects, and takes a large part of the tests' time.
+gc.set_threshold(50_000)
 
 # eth_account, which some tests import themselves, imports py_ecc, which raises the limit to 100,000: deeply
 # nested JSON would then overflow the stack.
@@ -97,6 +103,8 @@ def stack(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mach
 @pytest.fixture(scope="module")
 def browser(slow: None) -> Iterator[Browser]:
     """The system's Chromium. It ends with each module, because Playwright occupies the thread's event loop."""
+    from playwright.sync_api import sync_playwright
+
     programs = [path for name in ("chromium", "chromium-browser", "google-chrome") if (path := shutil.which(name))]
     if not programs:
         pytest.skip("there is no Chromium: install your system's package")
