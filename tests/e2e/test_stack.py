@@ -156,7 +156,6 @@ def test_restart_keeps_all_data(machine: Machine) -> None:
     assert assets(machine) == before
 
 
-@pytest.mark.exhaustive
 def test_a_lost_database_is_rebuilt(machine: Machine) -> None:
     before = assets(machine)
     machine.polyshare("down")

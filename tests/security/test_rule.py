@@ -290,13 +290,12 @@ def knock(http, route, door, token, values):
 
 
 def cases():
-    """Each case knocks on all doors as seven callers, which takes seconds. CI has each history with two kinds."""
-    for number, history in enumerate(HISTORIES):
+    """Each case knocks on all doors as seven callers, which takes seconds. One of them is a quick test."""
+    for history in HISTORIES:
         kinds = (DATASET,) if history == "evaluate only" else KINDS
         for kind in kinds:
-            is_in_ci = len(kinds) == 1 or KINDS.index(kind) % 2 != number % 2
-            marks = [pytest.mark.slow if is_in_ci else pytest.mark.exhaustive]
-            yield pytest.param(kind, history, marks=[] if (kind, history) == (TRANSLATION, "shared") else marks)
+            is_quick = (kind, history) == (TRANSLATION, "shared")
+            yield pytest.param(kind, history, marks=[] if is_quick else [pytest.mark.slow])
 
 
 @pytest.mark.parametrize(("kind", "history"), list(cases()))
