@@ -32,10 +32,10 @@ PYTEST := $(BIN)/pytest -n auto --dist loadfile --no-loadscope-reorder --max-wor
 WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n)))
 
 test: .make/dev  ## the quick tests, and the main job on a real stack: 4 to 9 minutes on 2 cores
-	$(PYTEST) -n $(WORKERS) -m 'not slow and not exhaustive' $(TESTS)
+	$(PYTEST) -n $(WORKERS) -m 'not slow and not exhaustive' --junit-xml .make/durations/$@.xml $(TESTS)
 
 test-slow: setup-dev  ## the tests that need servers, sandboxes or environments (TESTS=… selects some)
-	$(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 $(TESTS)
+	$(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 --junit-xml .make/durations/$@.xml $(TESTS)
 
 # On a fresh clone, each worker of `make test` would compile the same modules at the same time.
 compile-tests: .make/dev
