@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +23,7 @@ from polyshare.stack.embedded.parts import holder
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import is_free
 from polyshare.stack.seaweedfs.weed import remove_sockets
+from tests.support import forked
 from tests.support.paths import CACHE
 
 if TYPE_CHECKING:
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
 PARTS = ("store", "chain", "functions", "runner")
 _PAUSE_FACTOR = 5  # of the time that a check takes
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0  # seconds
+_run_process = partial(subprocess.run, capture_output=True, text=True, check=False)
 
 
 class Machine:
@@ -59,16 +62,11 @@ class Machine:
         typed: str | None = None,
     ) -> subprocess.CompletedProcess[str]:
         """Run a command; `expect` is its exit code, None for any."""
-        done = subprocess.run(
-            [*self.prefix, polyshare_command(), *arguments],
-            env={**self.environ, **(environ or {})},
-            cwd=self.home,
-            input=typed,
-            capture_output=True,
-            text=True,
-            timeout=timeout,
-            check=False,
-        )
+        command = [*self.prefix, polyshare_command(), *arguments]
+        variables = {**self.environ, **(environ or {})}
+        needs_new_python = self.prefix or not forked.can_run(variables)
+        run = _run_process if needs_new_python else forked.run
+        done = run(command, env=variables, cwd=self.home, input=typed, timeout=timeout)
         output = f"polyshare {' '.join(arguments)}: {done.returncode}\n{done.stdout}\n{done.stderr}"
         assert expect is None or done.returncode == expect, output
         assert "Traceback" not in done.stdout + done.stderr, output
