@@ -18,7 +18,7 @@ def test_random_histories_keep_all_invariants() -> None:
     assert not failed, f"replay with python -m tests.simulation --seed S: {failed}"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @pytest.mark.parametrize(("bug", "within"), BUGS.items(), ids=[bug.__name__ for bug in BUGS])
 def test_a_planted_bug_is_found(bug: Bug, within: int) -> None:
     found = next((problems for seed in range(within) if (problems := play(seed, bug=bug).problems)), None)

@@ -19,7 +19,7 @@ from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import TRANSLATION
 from tests.support.translation.workshop import Workshop, run, train
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.slow
 
 LIMITS = Limits(memory_bytes=1500 * 1024**2, wall_seconds=40)
 
