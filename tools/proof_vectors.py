@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from polyshare.ledger.embedded.log import Witness
-from polyshare.ledger.embedded.witness import Signer, serve
+from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from tests.support.ledger_world import chain
 from tests.support.proven_world import World
 from tests.support.vectors import with_history, write_vector
@@ -24,7 +24,7 @@ def main() -> None:
         write_vector(
             "log", world, replace(running.trust_root, finality=running.folder.log.trust()), with_history(world)
         )
-        signer = Signer(Path(name) / "witness", "witness.example", [running.folder.log.key])
+        signer = WitnessSigner(Path(name) / "witness", "witness.example", [running.folder.log.key])
         server = serve(signer, "127.0.0.1", 0)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         running.folder.log.set_witnesses([Witness(f"http://127.0.0.1:{server.server_port}", signer.key)])

@@ -11,7 +11,7 @@ from polyshare.integrations.huggingface.handlers.queries import (
     CommitsQuery,
     PartQuery,
     ReadQuery,
-    SearchQuery,
+    RepositoriesQuery,
     WriteQuery,
 )
 from polyshare.integrations.huggingface.handlers.reading import (
@@ -59,7 +59,7 @@ function = HubFunction(
     "hf",
     [
         _get("/api/whoami-v2", whoami),
-        Route("GET", "/api/{kind}", search, _CONTENT, auth="anyone", query=SearchQuery),
+        Route("GET", "/api/{kind}", search, _CONTENT, auth="anyone", query=RepositoriesQuery),
         _get(_REPOSITORY, info),
         _get(_REPOSITORY + "/revision/{revision}", info),
         _get(_REPOSITORY + "/tree/{revision}", tree),

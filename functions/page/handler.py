@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from polyshare import api
-from polyshare.page.answers import File, Page, Redirect
+from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.function import PageFunction
 from polyshare.page.handlers import assets, catalogue, datasets, files, fixed, settings, training
 from polyshare.page.handlers.sign_in import (
@@ -33,14 +33,14 @@ function = PageFunction(
         Route("POST", "/compare", catalogue.choose, {303: Redirect}, body=dict[str, str | list[str]], auth="anyone"),
         Route("GET", "/assets/{ref}", assets.asset, _PAGE, auth="anyone", query=assets.AssetQuery),
         Route("GET", "/assets/{ref}/progress", assets.progress, _PAGE, auth="anyone"),
-        Route("GET", "/assets/{ref}/file", files.file, {200: File}, auth="anyone", query=files.MediaQuery),
+        Route("GET", "/assets/{ref}/file", files.file, {200: ShownFile}, auth="anyone", query=files.MediaQuery),
         Route("GET", "/assets/{ref}/files/{path:path}", files.download, _BYTES, auth="anyone", query=FileQuery),
         Route("GET", "/assets/{ref}/archive.tar", files.archive, _BYTES, auth="anyone", query=ArchiveQuery),
         Route("GET", "/assets/{ref}/try", files.try_model, _PAGE, auth="anyone"),
-        Route("GET", "/assets/{ref}/onnx", files.onnx, {200: File}, auth="anyone"),
+        Route("GET", "/assets/{ref}/onnx", files.onnx, {200: ShownFile}, auth="anyone"),
         Route("GET", "/assets/{ref}/impact", settings.impact, _PAGE),
         Route("POST", "/assets/{ref}/{action}", settings.act, {303: Redirect}, body=dict[str, str]),
-        Route("GET", "/verify", fixed.verify, {200: File}, auth="anyone"),
+        Route("GET", "/verify", fixed.verify, {200: ShownFile}, auth="anyone"),
         Route("GET", "/reference", fixed.http_reference, _PAGE, auth="anyone"),
         Route("GET", "/train", training.train, _PAGE, query=training.TrainQuery),
         Route("POST", "/train", training.start_training, {303: Redirect}, body=dict[str, str]),
@@ -49,7 +49,7 @@ function = PageFunction(
         Route("POST", "/datasets", datasets.add_dataset, _REGISTERED, body=api.RegisterDataset),
         Route("POST", "/datasets/{id}/urls", upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),
         Route("POST", "/datasets/{id}/confirm", confirm_upload, _REGISTERED),
-        Route("GET", "/static/{name}", fixed.static, {200: File}, auth="anyone"),
+        Route("GET", "/static/{name}", fixed.static, {200: ShownFile}, auth="anyone"),
         Route("POST", "/sign-in", offer_link, {200: api.SignInCode}, body=api.AskSignInCode),
         Route("GET", "/invitation", invitation, {200: api.Invitation}, auth="anyone"),
         Route("POST", "/join", join, {200: api.Joined}, body=api.SignInCode, auth="anyone"),

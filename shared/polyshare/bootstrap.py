@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from polyshare.api import InboxCredentials
 from polyshare.auth.request_counter import RequestCounter
-from polyshare.auth.tokens import Authenticator, Issuer
+from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.relay import Relay, gather
 from polyshare.context import Ports
@@ -75,7 +75,7 @@ def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
 
     built = Ports(
         settings=settings,
-        authenticator=Authenticator(*_issuers(settings)),
+        authenticator=TokenAuthenticator(*_issuers(settings)),
         catalogue=catalogue,
         bus=_bus(settings),
         store=store,
@@ -105,11 +105,11 @@ def _detach(work: Callable[[], None]) -> None:
     threading.Thread(target=work, daemon=True).start()
 
 
-def _issuers(settings: Settings) -> list[Issuer]:
+def _issuers(settings: Settings) -> list[AcceptedIssuer]:
     """The registry's issuer, and the one of people if it is another."""
-    own = Issuer(settings.jwt_issuer, settings.jwks_file, is_embedded=bool(settings.data))
+    own = AcceptedIssuer(settings.jwt_issuer, settings.jwks_file, is_embedded=bool(settings.data))
     people = replace(
-        Issuer(settings.oidc_issuer) if settings.oidc_issuer else own,
+        AcceptedIssuer(settings.oidc_issuer) if settings.oidc_issuer else own,
         audience=settings.oidc_audience,
         groups=settings.oidc_groups,
         groups_claim=settings.oidc_groups_claim,

@@ -40,7 +40,7 @@ class Head:
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class StoredObject:
     key: str
     size: int
     etag: str
@@ -72,7 +72,7 @@ class Store(Protocol):
 
     def head(self, bucket: Bucket, key: str) -> Head | None: ...
 
-    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[Listed]:
+    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[StoredObject]:
         """List objects by prefix. Each folder's objects are together, sorted by the UTF-8 bytes of their keys."""
         ...
 
@@ -126,11 +126,11 @@ class Store(Protocol):
 class Inbox(Protocol):
     """Bucket to which users upload datasets. Methods raise errors.Unavailable if it does not answer."""
 
-    def list(self, prefix: str = "") -> Iterator[Listed]:
+    def list(self, prefix: str = "") -> Iterator[StoredObject]:
         """List objects by prefix, which ends at a folder. Each folder's objects are together."""
         ...
 
-    def find(self, key: str) -> Listed | None:
+    def find(self, key: str) -> StoredObject | None:
         """One object, as `list` returns it."""
         ...
 
@@ -245,15 +245,15 @@ class Revocation:
 
 
 @dataclass(frozen=True, slots=True)
-class Attestation:
+class AttestationEntry:
     """The 32-byte digest of somebody's statement about an asset (see verify.attestations)."""
 
     id: bytes
     digest: bytes
 
 
-Entry = Register | Result | Revocation | Attestation
-Entries = Sequence[Register] | Sequence[Result] | Sequence[Revocation] | Sequence[Attestation]  # of one type
+Entry = Register | Result | Revocation | AttestationEntry
+Entries = Sequence[Register] | Sequence[Result] | Sequence[Revocation] | Sequence[AttestationEntry]  # of one type
 
 
 @dataclass(frozen=True, slots=True)

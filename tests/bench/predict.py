@@ -17,7 +17,8 @@ import pandas as pd
 
 from polyshare.hardware.run import read_certificate
 from polyshare.inference import Predictor
-from polyshare.translation.pipeline import Options, Translated
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import Translated
 from tests.bench.measure import Row, row
 from tests.support.translation import workshop
 
@@ -53,7 +54,7 @@ def translated(name: str, frame: pd.DataFrame, folder: Path) -> tuple[Translated
     frame[:2000].to_csv(folder / "test" / "rows.csv", index=False)
     program = _TRAIN.format(estimator=MODELS[name], rounds=ROUNDS)
     native = float(workshop.run("uv:translator-sklearn", "-c", program, str(folder)))
-    return workshop.Workshop(folder / "work").translate(folder, Options(example=True)), native
+    return workshop.Workshop(folder / "work").translate(folder, ConversionOptions(example=True)), native
 
 
 def _rows(name: str, folder: Path) -> list[Row]:

@@ -11,7 +11,7 @@ import pytest
 from polyshare.client.join import accept
 from polyshare.errors import Invalid, Mismatch
 from polyshare.store.keys import StaticCredentials
-from polyshare.store.sign import Signer
+from polyshare.store.sign import UrlSigner
 from tests.support.machine import Machine
 
 
@@ -43,7 +43,7 @@ def test_colleagues_join_a_registry_with_an_address(tmp_path: Path) -> None:
 
 def check_objects_are_tame(key: dict[str, str]) -> None:
     """Objects have the page's origin: a script in one would act as whoever opens it."""
-    signer = Signer(key["endpoint"], key["region"], StaticCredentials(key["access_key"], key["secret_key"]))
+    signer = UrlSigner(key["endpoint"], key["region"], StaticCredentials(key["access_key"], key["secret_key"]))
     name = f"{key['prefix']}x/page.html"
     with httpx.Client(verify=False) as client:
         put = client.put(signer.url("PUT", key["bucket"], name, seconds=60), headers={"content-type": "text/html"})

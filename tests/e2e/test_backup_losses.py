@@ -11,9 +11,9 @@ import pytest
 
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict
-from polyshare.ledger.embedded.witness import Signer, serve
+from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from polyshare.ledger.proofs.notes import VerifierKey
-from polyshare.operations.recovery.check import Checked
+from polyshare.operations.recovery.check import CheckTally
 from polyshare.stack.backup.folder import locked
 from polyshare.stack.backup.inspect import inspect, open_backup
 from polyshare.stack.backup.journal import read_entries
@@ -64,7 +64,7 @@ def back_up_until(machine, change):
 
 
 def intact_assets(folder):
-    backup, damage = inspect(open_backup(folder), Checked(), Silent())
+    backup, damage = inspect(open_backup(folder), CheckTally(), Silent())
     assert damage == []
     return {asset for asset, entry in read_entries(backup).items() if not entry.is_erased}
 
@@ -169,7 +169,7 @@ def test_way_forward_after_a_restore_that_lost_records(machine):
 
     def sign(key):
         """The same witness, started again for this log."""
-        signer = Signer(home / "witness", "partner", [VerifierKey(key)])
+        signer = WitnessSigner(home / "witness", "partner", [VerifierKey(key)])
         server = serve(signer, "127.0.0.1", 0)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         machine.polyshare("witness", "add", f"http://127.0.0.1:{server.server_port}", signer.key.text)

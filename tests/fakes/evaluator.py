@@ -6,7 +6,7 @@ from pathlib import Path
 
 from polyshare.domain.evaluation import FILE, PROBLEM
 from polyshare.jobs import evaluation
-from polyshare.jobs.contract import Layout
+from polyshare.jobs.contract import JobFolders
 from polyshare.sandbox.limits import Limits
 
 
@@ -15,10 +15,10 @@ def evaluate(options, inputs):
     # Late, because most tests need no ONNX Runtime.
     from polyshare.inference.evaluation.evaluating import evaluate as score
     from polyshare.inference.evaluation.failure import Failure
-    from polyshare.inference.evaluation.request import Request
+    from polyshare.inference.evaluation.request import ScoringRequest
 
     with tempfile.TemporaryDirectory() as folder:
-        layout = Layout(Path(folder))
+        layout = JobFolders(Path(folder))
         layout.make()
         for path, data in inputs.items():
             (layout.data / path).parent.mkdir(parents=True, exist_ok=True)
@@ -26,7 +26,7 @@ def evaluate(options, inputs):
         evaluation.run_of(None, layout, options, Limits(), layout.work / "log")
         trained = sorted(layout.data.glob("trained-*"))
         try:
-            request = Request.of(json.loads((layout.config / "options.json").read_bytes()))
+            request = ScoringRequest.of(json.loads((layout.config / "options.json").read_bytes()))
             found = score(layout.channel("translation"), layout.channel("test"), request, trained)
         except Failure as failure:
             return {}, {PROBLEM: failure.problem}, str(failure)

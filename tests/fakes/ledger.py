@@ -30,7 +30,7 @@ from polyshare.ledger.record import (
 )
 from polyshare.ports import (
     AssetState,
-    Attestation,
+    AttestationEntry,
     Entries,
     Entry,
     Log,
@@ -155,7 +155,7 @@ class FakeLedger:
                 return self._record(entry)
             case Revocation():
                 return self._revoke(entry)
-            case Attestation():
+            case AttestationEntry():
                 return self._attest(entry)
 
     def _register(self, entry: Register) -> Reason | None:
@@ -196,7 +196,7 @@ class FakeLedger:
         held = self._contracts[address].storage.setdefault(REVOCATION, entry.digest)
         return None if held == entry.digest else Reason.REVOCATION_DIFFERS
 
-    def _attest(self, entry: Attestation) -> Reason | None:
+    def _attest(self, entry: AttestationEntry) -> Reason | None:
         _, address = self._assets.get(entry.id, (0, b""))
         if not address:
             return Reason.UNKNOWN_ID
@@ -243,6 +243,6 @@ def _to_json(entry: Entry) -> dict[str, Any]:
 
 
 def _from_json(document: dict[str, Any]) -> Entry:
-    kinds: dict[str, Any] = {kind.__name__: kind for kind in (Register, Result, Revocation, Attestation)}
+    kinds: dict[str, Any] = {kind.__name__: kind for kind in (Register, Result, Revocation, AttestationEntry)}
     kind = kinds[document.pop("type")]
     return kind(**{k: bytes.fromhex(v) if isinstance(v, str) else v for k, v in document.items()})  # type: ignore[no-any-return]

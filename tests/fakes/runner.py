@@ -15,10 +15,10 @@ from typing import Any, Protocol
 from polyshare.domain.channels import channel_files
 from polyshare.domain.hashing import digest_bytes, hash_bytes, part_count, part_range
 from polyshare.domain.job import Job, RunnerState, RunState
-from polyshare.domain.listing import Dropped, Listing, read
+from polyshare.domain.listing import Dropped, FileList, read
 from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, Mismatch, PolyshareError
-from polyshare.jobs.record import Record
+from polyshare.jobs.record import RunRecord
 from polyshare.sandbox.limits import Limits
 from tests.fakes.evaluator import evaluate
 
@@ -89,7 +89,7 @@ class FakeRunner:
         document = self._post(job, "start", {"attempt": job.attempt})
         if document is None:
             return
-        record = Record(job.id, job.attempt, job.action, "urn:polyshare:runner:fake:1", started=self._now())
+        record = RunRecord(job.id, job.attempt, job.action, "urn:polyshare:runner:fake:1", started=self._now())
         record.limits, record.asset = Limits.from_json(document.get("limits") or {}), str(document.get("asset") or "")
         record.parameters = dict(document.get("parameters") or {})
         record.environment = str(document.get("environment") or "")
@@ -207,7 +207,9 @@ def perform(action: str, parameters: Mapping[str, Any], inputs: Mapping[str, byt
 def _unpacked(role: str, roles: Collection[str], objects: Mapping[str, bytes]) -> dict[str, bytes]:
     """The files of an input with packs, by channel and path."""
     found = {}
-    for channel, path, file in channel_files(role, Listing.read(BytesIO(objects[LIST])), lambda file: file.path, roles):
+    for channel, path, file in channel_files(
+        role, FileList.read(BytesIO(objects[LIST])), lambda file: file.path, roles
+    ):
         data = objects[file.path if file.pack is None else pack_path(file.pack)]
         found[f"{channel}/{path}"] = data[file.offset : file.offset + file.size]
     return found

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 
 from polyshare.errors import Mismatch, NotFound
-from polyshare.ports import LARGEST_DOCUMENT, Bucket, Clock, Head, Listed, Signed, SystemClock
+from polyshare.ports import LARGEST_DOCUMENT, Bucket, Clock, Head, Signed, StoredObject, SystemClock
 from polyshare.store import check_size
 
 _CHECKSUM = "x-amz-checksum-sha256"
@@ -59,12 +59,12 @@ class MemoryStore:
         found = self._objects.get((bucket, key))
         return None if found is None else found.head
 
-    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[Listed]:
+    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[StoredObject]:
         keys = [k for b, k in self._objects if b is bucket and k.startswith(prefix) and k.encode() > after.encode()]
         for key in sorted(keys, key=str.encode):
             found = self._objects.get((bucket, key))
             if found is not None:
-                yield Listed(key, found.head.size, found.head.etag, found.modified)
+                yield StoredObject(key, found.head.size, found.head.etag, found.modified)
 
     def flush(self, bucket: Bucket) -> None:
         pass

@@ -21,7 +21,7 @@ from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.entrypoint import Step
-from polyshare.jobs.argo.follow import Disrupted, Outcome, follow
+from polyshare.jobs.argo.follow import Disrupted, PodOutcome, follow
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
@@ -116,7 +116,7 @@ def condition(kind: str, status: str, message: str) -> dict[str, Any]:
     return {"conditions": [{"type": kind, "status": status, "message": message}]}
 
 
-def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> Outcome:
+def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> PodOutcome:
     """`log` gets the reasons to wait and the run's output."""
     report = ([] if log is None else log).append
     options = {
@@ -181,7 +181,7 @@ def test_training_runs_all_steps(kube: Kube, platform: Platform, tmp_path: Path)
     run(kube, ended(0), b"on\nand on\n")
     assert workflow.step().follow(Limits.from_json(json.loads((tmp_path / "limits.json").read_text())))
     (claim / "work" / "model" / "m.bin").write_bytes(b"model")
-    assert workflow.step().publish(Outcome.from_json(json.loads((tmp_path / "outcome.json").read_text())))
+    assert workflow.step().publish(PodOutcome.from_json(json.loads((tmp_path / "outcome.json").read_text())))
     completion = platform.completions[job.id]
     assert completion["outcome"] == "trained", completion["reason"]
     assert platform.result(job) == {"m.bin": b"model"}
@@ -205,7 +205,7 @@ def test_each_step_can_be_repeated(kube: Kube, platform: Platform, tmp_path: Pat
     run(kube, ended(0))
     for _ in range(2):
         assert workflow.step().follow(LIMITS)
-    result = Outcome(Finished("done", "", 0, 1, 0, 0), "w-1-run-x", MACHINE)
+    result = PodOutcome(Finished("done", "", 0, 1, 0, 0), "w-1-run-x", MACHINE)
     for _ in range(2):
         workflow.step().publish(result)
     assert platform.completions[job.id]["outcome"] == "trained"
@@ -279,7 +279,7 @@ def test_a_fenced_attempt_stops(kube: Kube, platform: Platform, tmp_path: Path) 
     kube.objects["jobs", "w-1-run"] = {"metadata": {"name": "w-1-run"}, "status": {}}
     assert not workflow.step().follow(LIMITS)
     assert kube.of("jobs") == [], "the run was deleted"
-    assert not workflow.step().publish(Outcome(Finished("done", "", 0, 1, 0, 0)))
+    assert not workflow.step().publish(PodOutcome(Finished("done", "", 0, 1, 0, 0)))
     assert job.id not in platform.completions
 
 
@@ -459,7 +459,7 @@ def running() -> dict[str, Any]:
 
 def follow_and_publish(workflow):
     assert workflow.step().follow(LIMITS)
-    workflow.step().publish(Outcome.from_json(json.loads((workflow.folder / "outcome.json").read_text())))
+    workflow.step().publish(PodOutcome.from_json(json.loads((workflow.folder / "outcome.json").read_text())))
 
 
 def test_a_cancelled_run_gets_its_grace_and_keeps_its_work(kube, platform, tmp_path):

@@ -14,7 +14,7 @@ from moto.server import ThreadedMotoServer
 from polyshare.catalogue import migrate
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.ledger.record import trust_root_document
-from polyshare.stack.doctor.cluster_access import Seen
+from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_state import buckets, database, ledger
 from polyshare.stack.doctor.machine import Finding
 from tests.support import minio, postgres_server
@@ -39,7 +39,7 @@ SETTINGS = {
     "JWT_ISSUER": "https://issuer.example.org",
     "JWKS_FILE": "",
 }
-See = Callable[..., Seen]
+See = Callable[..., EarlierResults]
 
 
 @pytest.fixture
@@ -55,7 +55,7 @@ def see(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[See]:
     with api_server(answers, tmp_path) as kubeconfig:
         monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
 
-        def seen(**changes: str) -> Seen:
+        def seen(**changes: str) -> EarlierResults:
             environ = [{"name": f"POLYSHARE_{k}", "value": v} for k, v in {**SETTINGS, **changes}.items()]
             spec = {
                 "containers": [
@@ -64,7 +64,7 @@ def see(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[See]:
                 "volumes": [{"name": n, "secret": {"secretName": n}} for n in SECRETS],
             }
             service: dict[str, Any] = {"metadata": {"name": "sweep"}, "spec": {"template": {"spec": spec}}}
-            return Seen(KubernetesApi.of_kubeconfig("polyshare"), {"sweep": service})
+            return EarlierResults(KubernetesApi.of_kubeconfig("polyshare"), {"sweep": service})
 
         yield seen
 

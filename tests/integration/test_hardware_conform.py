@@ -19,7 +19,7 @@ from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.hardware.run import NotRun
 from polyshare.sandbox.run import PROGRAMS, Mount, Prepared
 from polyshare.translation import certificate
-from polyshare.translation.translators import Native, Signature, Translator
+from polyshare.translation.translators import NativeModel, Signature, Translator
 from tests.support.paths import CACHE, ROOT, TRANSLATION
 from tests.support.translation.workshop import Workshop, prepare
 
@@ -47,9 +47,9 @@ def translate(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]
         mounts = tuple(mount for mount in prepare("uv:gate").mounts if mount.inside != PROGRAMS)
         return replace(prepare("uv:gate"), mounts=(*mounts, Mount(programs, PROGRAMS)), programs=programs)
 
-    def found(_folder: Path) -> Native:
+    def found(_folder: Path) -> NativeModel:
         translator = Translator("handmade", "uv:handmade", ("handmade",), lambda _path: True, "case.json", 21)
-        return Native(translator, "case.json", Signature())
+        return NativeModel(translator, "case.json", Signature())
 
     def once(case: str) -> Path:
         folder = root / case

@@ -13,7 +13,7 @@ import pytest
 from polyshare.cli import main
 from polyshare.errors import Invalid, Unavailable
 from polyshare.hardware.providers import PROVIDERS, Target, named
-from polyshare.hardware.run import InputFile, NotRun, RunResult
+from polyshare.hardware.run import InputPath, NotRun, RunResult
 from polyshare.hardware.run import run as run_model
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
@@ -43,16 +43,16 @@ def model(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
     return make
 
 
-def write(path: Path, text: str) -> InputFile:
+def write(path: Path, text: str) -> InputPath:
     path.write_text(text)
-    return InputFile("", path)
+    return InputPath("", path)
 
 
-def rows(folder: Path, count: int = 3) -> InputFile:
+def rows(folder: Path, count: int = 3) -> InputPath:
     return write(folder / "X.json", json.dumps([[row + column / 8 for column in range(8)] for row in range(count)]))
 
 
-def ran(model: Path, given: list[InputFile], target: Target = CPU, **more: object) -> RunResult:
+def ran(model: Path, given: list[InputPath], target: Target = CPU, **more: object) -> RunResult:
     return run_model(model, given, target, cache=CACHE, **more)  # type: ignore[arg-type]
 
 

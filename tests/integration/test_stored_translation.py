@@ -5,7 +5,7 @@ import pytest
 
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputFile, run
+from polyshare.hardware.run import InputPath, run
 from tests.support.parcels import from_german_excel, parcels, text, write
 from tests.support.paths import CACHE, VECTORS
 
@@ -16,7 +16,7 @@ TRAINING_ROWS, ROWS = parcels(whole_year=False), parcels(5, 1, whole_year=False)
 
 
 def test_it_gives_the_same_answers(tmp_path):
-    given = InputFile("", write(tmp_path, {"rows.csv": from_german_excel(ROWS)}) / "rows.csv")
+    given = InputPath("", write(tmp_path, {"rows.csv": from_german_excel(ROWS)}) / "rows.csv")
     run(STORED / "model.onnx", [given], CPU, cache=CACHE, output=tmp_path / "answers.npz")
     found, wanted = np.load(tmp_path / "answers.npz"), np.load(STORED / "answers.npz")
     assert found["label"].tolist() == wanted["label"].tolist()

@@ -15,7 +15,7 @@ import pytest
 from polyshare.api import LedgerProof, SealedHeader
 from polyshare.errors import Undecided
 from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
-from polyshare.ledger.embedded.witness import Signer, serve
+from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
@@ -33,7 +33,7 @@ def start(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Start]:
     stops: list[Callable[[], object]] = []
 
     def ours(log: VerifierKey) -> Witness:
-        signer = Signer(tmp_path / "witness", "witness.example/w1", [log])
+        signer = WitnessSigner(tmp_path / "witness", "witness.example/w1", [log])
         server = serve(signer, "127.0.0.1", 0)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         stops.append(server.shutdown)
@@ -128,7 +128,7 @@ def _vouched(running: Chain) -> str:
 
 def test_requests_that_are_not_checkpoints_are_refused(tmp_path: Path) -> None:
     log = HeaderLog(tmp_path / "log")
-    signer = Signer(tmp_path / "witness", "w", [log.key])
+    signer = WitnessSigner(tmp_path / "witness", "w", [log.key])
     note = log.prove(b"header").checkpoint
     assert signer.add_checkpoint(f"old 0\n\n{note}".encode())[0] == 200
     assert signer.add_checkpoint(f"old 0\n\n{note}".encode()) == (409, "1\n")
@@ -153,7 +153,7 @@ def test_requests_that_are_not_checkpoints_are_refused(tmp_path: Path) -> None:
 
 def test_idle_log_is_dated_by_its_witness_without_growing(tmp_path: Path) -> None:
     log, header, now = HeaderLog(tmp_path / "log"), header_of(bytes(32), 1, 1000), int(time.time())
-    signer = Signer(tmp_path / "witness", "witness.example/w1", [log.key])
+    signer = WitnessSigner(tmp_path / "witness", "witness.example/w1", [log.key])
     signed = tmp_path / "witness" / f"{log.key.key.hex()}.json"
 
     def vouched_at(at: int, finality: Log | None = None) -> int:

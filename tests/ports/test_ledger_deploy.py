@@ -11,7 +11,7 @@ import pytest
 
 from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, Unavailable
 from polyshare.ledger.chain.contract import call_data, created_address, is_writer, wait_for_receipt
-from polyshare.ledger.chain.deploy import Step, allow, deploy, plan, send
+from polyshare.ledger.chain.deploy import DeploymentStep, allow, deploy, plan, send
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.chain.read import check_trust_root, read_registry
 from polyshare.ledger.chain.rights import accepting, allowing, read_rights, transferring
@@ -87,7 +87,7 @@ def test_interrupted_deployment_resumes_with_the_same_addresses(tmp_path: Path) 
 
 def test_deployment_finds_its_steps_among_other_transactions(anvil: Chain) -> None:
     key = make_key(anvil.folder.path / "busy.key")
-    idle = Step("nothing", key.address, b"")
+    idle = DeploymentStep("nothing", key.address, b"")
     for _ in range(9):
         send(anvil.rpc, key, 1337, idle)
         with pytest.raises(Unavailable), CutOff(anvil.rpc.url, after=1) as rpc:
@@ -148,7 +148,7 @@ def test_unmined_deployment_step_is_reported(anvil: Chain) -> None:
 # --- rights ----------------------------------------------------------------------------------------------------------
 
 
-def take(running: Deployed, key: object, steps: list[Step]) -> None:
+def take(running: Deployed, key: object, steps: list[DeploymentStep]) -> None:
     for step in steps:
         send(running.rpc, key, running.trust_root.chain_id, step)  # type: ignore[arg-type]
 

@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 import uvicorn
 
-from polyshare.web.connection import Connection
+from polyshare.web.connection import LimitedProtocol
 from tests.support.machine import Machine
 
 GET = b"GET / HTTP/1.1\r\nhost: here\r\n"
 POST = b"POST / HTTP/1.1\r\nhost: here\r\ncontent-length: 12\r\n\r\n"
 
 
-class Impatient(Connection):
+class Impatient(LimitedProtocol):
     patience = 0.4
 
 

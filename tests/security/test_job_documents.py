@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from polyshare.errors import Invalid
-from polyshare.jobs.remote import Signed
+from polyshare.jobs.remote import JobUrl
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from tests.support.job_platform import Platform
@@ -54,4 +54,4 @@ def test_hostile_document_fails_its_job_and_writes_nothing_outside(
 @pytest.mark.parametrize("url", ["file:///etc/passwd", "gopher://x", "/etc/passwd", ""])
 def test_only_http_urls_are_opened(url: str) -> None:
     with pytest.raises(Invalid, match="not an http or https URL"):
-        Signed.from_json({"url": url})
+        JobUrl.from_json({"url": url})

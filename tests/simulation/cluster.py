@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.auth.tokens import Authenticator
+from polyshare.auth.tokens import TokenAuthenticator
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.tables import metadata
 from polyshare.context import Ports
@@ -193,7 +193,7 @@ class Cluster:
         return Ports(
             settings=self.settings,
             threads=InTurn,
-            authenticator=Authenticator(),
+            authenticator=TokenAuthenticator(),
             catalogue=FaultyCatalogue(self.database, faults),
             bus=_Bus(self, faults),
             store=lambda: store,  # type: ignore[arg-type,return-value]

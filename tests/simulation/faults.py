@@ -20,10 +20,10 @@ from polyshare.ports import (
     AssetState,
     Bucket,
     Head,
-    Listed,
     Receipt,
     Signed,
     SignedTransaction,
+    StoredObject,
     TrustRoot,
 )
 from tests.fakes.ledger import FakeLedger
@@ -177,7 +177,7 @@ class FaultyStore:
     def head(self, bucket: Bucket, key: str) -> Head | None:
         return self._call(f"head {key}", lambda: self._store.head(bucket, key))
 
-    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[Listed]:
+    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[StoredObject]:
         return iter(self._call(f"list {prefix}", lambda: list(self._store.list(bucket, prefix, after=after))))
 
     def flush(self, bucket: Bucket) -> None:

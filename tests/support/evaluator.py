@@ -8,7 +8,7 @@ import pytest
 from polyshare.hardware.run import read_certificate
 from polyshare.inference.evaluation.evaluating import evaluate
 from polyshare.inference.evaluation.failure import Failure
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.request import ScoringRequest
 from tests.support.echo_model import echo_model, naming_model, operator_model
 from tests.support.parcels import text, write
 from tests.support.paths import VECTORS
@@ -34,16 +34,16 @@ def evaluator(tmp_path):
         if outputs:
             write(folder, {"certificate.json": json.dumps({"outputs": []})})
             naming_model(folder / "model.onnx", **outputs)
-            return evaluate(folder, data, Request.of(options(rules or {}, **others)))
+            return evaluate(folder, data, ScoringRequest.of(options(rules or {}, **others)))
         if inputs is None:
-            return evaluate(STORED, data, Request.of(options(RULES, **others)))
+            return evaluate(STORED, data, ScoringRequest.of(options(RULES, **others)))
         outputs = [{"name": f"{name}_out", "role": "values", "probability": probability} for name in inputs]
         write(folder, {"certificate.json": json.dumps({"outputs": outputs})})
         if operator:
             operator_model(folder / "model.onnx", *operator)
         else:
             echo_model(folder / "model.onnx", **inputs)
-        return evaluate(folder, data, Request.of(options(rules or {}, **others)))
+        return evaluate(folder, data, ScoringRequest.of(options(rules or {}, **others)))
 
     return run
 

@@ -17,7 +17,7 @@ from joserfc import jwt
 from joserfc.jwk import ECKey, KeySet
 
 from polyshare.api import InboxCredentials
-from polyshare.auth.tokens import AUDIENCE, Authenticator, Issuer
+from polyshare.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
 from polyshare.catalogue import tables
 from polyshare.domain.assets import Caller
 from polyshare.events import ROUTES, Event
@@ -74,7 +74,7 @@ class HttpWorld:
         )
         self.store, self.ledger, self.clock = self.world.store, self.world.ledger, self.world.clock
         self.use(
-            authenticator=Authenticator(Issuer(ISSUER, str(jwks))),
+            authenticator=TokenAuthenticator(AcceptedIssuer(ISSUER, str(jwks))),
             inbox_credentials=lambda named: InboxCredentials("", "", "inbox", f"{named}/", "key", "secret"),
         )
 

@@ -16,7 +16,7 @@ from typing import Any, NoReturn
 import pytest
 import sqlalchemy as sa
 
-from polyshare.auth.tokens import Authenticator
+from polyshare.auth.tokens import TokenAuthenticator
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import assets, outbox, stages, writes
 from polyshare.context import Ports
@@ -30,7 +30,7 @@ from polyshare.ledger.embedded import node
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.record import Record, asset_address
 from polyshare.ledger.rpc import Nodes, Rpc
-from polyshare.ports import Attestation, Entry, Ledger, Register, Result, Revocation, TrustRoot
+from polyshare.ports import AttestationEntry, Entry, Ledger, Register, Result, Revocation, TrustRoot
 from polyshare.settings import Settings
 
 _SETTINGS = Settings(
@@ -152,7 +152,7 @@ def ports_for(ledger: Ledger, catalogue: Any, clock: SettableClock, *, random: C
     """Ports of one process, with a lease holder of its own."""
     return Ports(
         settings=_SETTINGS,
-        authenticator=Authenticator(),
+        authenticator=TokenAuthenticator(),
         catalogue=catalogue,
         bus=HttpBus(_SETTINGS.functions_url, lambda: ""),
         store=_not_here,
@@ -199,8 +199,8 @@ class Assets:
     def revocation(self, entry: Register) -> Revocation:
         return Revocation(entry.id, self._random.bytes(32))
 
-    def attestation(self, entry: Register) -> Attestation:
-        return Attestation(entry.id, self._random.bytes(32))
+    def attestation(self, entry: Register) -> AttestationEntry:
+        return AttestationEntry(entry.id, self._random.bytes(32))
 
     def next(self, entry: Register) -> Register:
         """The next version of an asset."""
@@ -212,7 +212,7 @@ class Assets:
 
     def want(self, entry: Entry, after: list[Register] | None = None) -> None:
         """Record a write, which `fill` then adds to a catalogue."""
-        action = {Register: "register", Result: "result", Revocation: "revoke", Attestation: "attest"}[type(entry)]
+        action = {Register: "register", Result: "result", Revocation: "revoke", AttestationEntry: "attest"}[type(entry)]
         fields = {
             name: value.hex() if isinstance(value := getattr(entry, name), bytes) else value
             for name in entry.__dataclass_fields__

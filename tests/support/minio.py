@@ -18,7 +18,7 @@ import pytest
 
 from polyshare.ports import Bucket
 from polyshare.stack.listening import answers
-from polyshare.store.keys import Key, StaticCredentials
+from polyshare.store.keys import AccessKey, StaticCredentials
 from polyshare.store.s3 import S3Store
 from tests.support.http_server import free_port
 from tests.support.world import STORE_ROLE
@@ -29,7 +29,7 @@ ROOT_KEY = ("root-access", "root-secret")
 class SessionCredentials(StaticCredentials):
     """Credentials with a session token, which StaticCredentials does not support."""
 
-    def __init__(self, key: Key) -> None:
+    def __init__(self, key: AccessKey) -> None:
         self._key = key
 
     def session(self) -> Any:
@@ -70,7 +70,7 @@ class Minio:
         ]
         policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
         made = self.root("sts").assume_role(RoleArn="arn:aws:iam::0:role/store", RoleSessionName="test", Policy=policy)
-        key = Key(*(made["Credentials"][name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))
+        key = AccessKey(*(made["Credentials"][name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))
         return S3Store(endpoint=self.endpoint, region="us-east-1", keys=SessionCredentials(key), buckets=buckets)
 
 

@@ -32,8 +32,7 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry, Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.ledger.record import Record, asset_address, revocation_digest
-from polyshare.ports import Attestation as Attested
-from polyshare.ports import Ledger, Register, Result, Revocation
+from polyshare.ports import AttestationEntry, Ledger, Register, Result, Revocation
 from polyshare.verify import ProofSource, Report, verify
 from polyshare.verify.attestations import digest
 from polyshare.verify.signature import training_root
@@ -98,7 +97,7 @@ class World:
 
     def attested(self, document: AssetDocument, *made: Attestation) -> AssetDocument:
         """The document with attestations, which are on the ledger."""
-        self.write([Attested(uuid.UUID(document.id).bytes, digest(one)) for one in made])
+        self.write([AttestationEntry(uuid.UUID(document.id).bytes, digest(one)) for one in made])
         return msgspec.structs.replace(document, attestations=[*document.attestations, *made])
 
     def supersede(self, document: AssetDocument) -> AssetDocument:

@@ -17,7 +17,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare import api
-from polyshare.auth.tokens import Authenticator
+from polyshare.auth.tokens import TokenAuthenticator
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.tables import stages
 from polyshare.context import Ports
@@ -212,7 +212,7 @@ class World:
         ledger: Ledger = self.ledger
         self.ports = Ports(
             settings=settings,
-            authenticator=Authenticator(),
+            authenticator=TokenAuthenticator(),
             catalogue=self.catalogue,
             bus=self.bus,
             store=lambda: store,

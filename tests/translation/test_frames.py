@@ -12,16 +12,17 @@ import pytest
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputFile
+from polyshare.hardware.run import InputPath
 from polyshare.hardware.unsandboxed import run as run_onnx
 from polyshare.translation import certificate
-from polyshare.translation.pipeline import Options, TranslationFailed
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import CACHE
 from tests.support.translation.workshop import Workshop, run
 
 pytestmark = pytest.mark.slow
 
-CPU, EXAMPLE = Target(named("cpu")), Options(example=True)
+CPU, EXAMPLE = Target(named("cpu")), ConversionOptions(example=True)
 SEEDS = [
     (0, ""),
     *(pytest.param(seed, "", marks=pytest.mark.exhaustive) for seed in range(1, 24)),
@@ -32,7 +33,7 @@ SEEDS = [
 
 def predictions(model, file):
     output = file.with_name("answers.csv")
-    run_onnx(model, [InputFile("", file)], CPU, output=output)
+    run_onnx(model, [InputPath("", file)], CPU, output=output)
     with output.open(newline="") as opened:
         return list(csv.DictReader(opened))
 

@@ -14,8 +14,9 @@ import pytest
 from polyshare.sandbox.run import PROGRAMS, Mount, Prepared
 from polyshare.translation import agreement, certificate
 from polyshare.translation.certificate import Certificate
-from polyshare.translation.pipeline import Options, TranslationFailed
-from polyshare.translation.translators import Native, Signature, Translator
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import TranslationFailed
+from polyshare.translation.translators import NativeModel, Signature, Translator
 from tests.support.paths import ROOT, TRANSLATION
 from tests.support.translation.workshop import Workshop, prepare, run
 
@@ -48,16 +49,16 @@ def translate(programs: Path, tmp_path: Path) -> Callable[..., Certificate]:
         mounts = tuple(mount for mount in gate.mounts if mount.inside != PROGRAMS)
         return replace(gate, mounts=(*mounts, Mount(programs, PROGRAMS)), programs=programs)
 
-    def found(_folder: Path) -> Native:
+    def found(_folder: Path) -> NativeModel:
         translator = Translator("handmade", "uv:handmade", ("handmade",), lambda _path: True, "case.json", 21)
-        return Native(translator, "case.json", Signature())
+        return NativeModel(translator, "case.json", Signature())
 
     def certified(
         case: str,
         fault: str = "",
         *,
         quirk: str = "",
-        options: Options | None = None,
+        options: ConversionOptions | None = None,
         beside: bool = True,
         opset: int = 0,
     ) -> Certificate:
@@ -141,7 +142,7 @@ REST = (
     ("case", "fault", "stage"), [*LIGHT, *(pytest.param(*one, marks=pytest.mark.exhaustive) for one in REST)]
 )
 def test_conversion_fault_is_rejected_and_located(case, fault, stage, translate) -> None:
-    document = translate(case, fault, options=Options(rows=64))
+    document = translate(case, fault, options=ConversionOptions(rows=64))
     assert document.verdict == "disagrees"
     assert document.reasons
     first = document.first_disagreement

@@ -5,7 +5,7 @@ import json
 import numpy as np
 import pytest
 
-from polyshare.data.scores import Answers, ClassScores, Finds, baseline
+from polyshare.data.scores import ClassScores, Finds, LabelledAnswers, baseline
 from tests.support.translation import workshop
 
 pytestmark = pytest.mark.slow
@@ -57,7 +57,9 @@ def generated(seed):
 
 def ours(true, predicted, scores, positive):
     ranked = ClassScores.of(np.arange(scores.shape[1]), scores)
-    found = Answers(true, predicted, baseline(true, len(true), classifies=True), True, ranked, positive).metrics()
+    found = LabelledAnswers(
+        true, predicted, baseline(true, len(true), classifies=True), True, ranked, positive
+    ).metrics()
     for label in np.unique(true):
         found |= {f"{name}:{label}": value for name, value in Finds.of(predicted, true, label).metrics().items()}
     return found

@@ -7,10 +7,11 @@ import numpy as np
 import pytest
 
 from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputFile, limits_for, run
+from polyshare.hardware.run import InputPath, limits_for, run
 from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
-from polyshare.translation.pipeline import Options, TranslationFailed
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import CACHE
 from tests.support.translation import pretrained, workshop
 from tests.support.translation.measurement import measuring
@@ -34,12 +35,14 @@ def folder(tmp_path):
 
 
 def translated(folder, prepare=workshop.prepare, **options):
-    made = Workshop(folder / "work", limits=LIMITS, prepare=prepare).translate(folder, Options(example=True, **options))
+    made = Workshop(folder / "work", limits=LIMITS, prepare=prepare).translate(
+        folder, ConversionOptions(example=True, **options)
+    )
     return made.model, certificate.decode(made.certificate.read_bytes())
 
 
 def answers(model, folder):
-    output, files = folder / "found.npz", [InputFile("", folder / "fresh")]
+    output, files = folder / "found.npz", [InputPath("", folder / "fresh")]
     run(model, files, Target(named("cpu")), cache=CACHE, output=output, limits=limits_for(model))
     with np.load(output) as found, np.load(folder / "expected.npz") as expected:
         return dict(found), dict(expected)

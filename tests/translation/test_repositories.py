@@ -9,11 +9,12 @@ import pytest
 from polyshare.errors import Mismatch
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputFile, limits_for, run
+from polyshare.hardware.run import InputPath, limits_for, run
 from polyshare.inference import Predictor
 from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
-from polyshare.translation.pipeline import Options, TranslationFailed
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import TranslationFailed
 from tests.support import served_model
 from tests.support.paths import CACHE, TRANSLATION
 from tests.support.translation import workshop
@@ -45,16 +46,16 @@ def test_texts_in_and_labels_out(tmp_path):
     assert conforms(model, tmp_path)
 
     (texts := tmp_path / "texts.txt").write_text("Good, good film\n\nBAD bad\n" + "good " * 400)
-    ran = run(model, [InputFile("", texts)], CPU, cache=CACHE, output=tmp_path / "out.csv")
+    ran = run(model, [InputPath("", texts)], CPU, cache=CACHE, output=tmp_path / "out.csv")
     rows = [(row["line"], row["label"]) for row in csv.DictReader((tmp_path / "out.csv").read_text().splitlines())]
     assert rows == [("1", "POSITIVE"), ("3", "NEGATIVE"), ("4", "POSITIVE")]
     assert ran.notices == ["warning: texts.txt, line 4 has 402 tokens, and is cut to the model's 300"]
 
     np.savez(tmp_path / "x.npz", input_ids=[[7, 7]], attention_mask=[[1, 1]])
-    assert run(model, [InputFile("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]
+    assert run(model, [InputPath("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]
 
     (table := tmp_path / "table.csv").write_text("id,review\n007,good film\n008,bad\n")
-    ran = run(model, [InputFile("", table)], CPU, cache=CACHE, keep=["id"])
+    ran = run(model, [InputPath("", table)], CPU, cache=CACHE, keep=["id"])
     assert [list(row.values())[:3] for row in ran.rows] == [
         ["good film", "007", "POSITIVE"],
         ["bad", "008", "NEGATIVE"],
@@ -93,7 +94,7 @@ def test_a_refusal_names_the_inputs(fault, named_input, tmp_path):
     ],
 )
 def test_a_reduced_model_states_its_loss(name, dtype, share, error, rows, tmp_path):
-    model, document = translate(name, tmp_path, Options(dtype=dtype, max_loss=0.05))
+    model, document = translate(name, tmp_path, ConversionOptions(dtype=dtype, max_loss=0.05))
     found = document.reduction
     assert document.verdict == "approximates"
     assert found.size == model.stat().st_size < share * (tmp_path / "model/onnx/model.onnx").stat().st_size
@@ -106,12 +107,12 @@ def test_a_reduced_model_states_its_loss(name, dtype, share, error, rows, tmp_pa
 
 def test_a_loss_over_the_bound_is_refused(tmp_path):
     with pytest.raises(TranslationFailed, match=r"the loss is 0.0\d+, over --max-loss 0.001"):
-        translate("convolution", tmp_path, Options(dtype="int8", max_loss=0.001))
+        translate("convolution", tmp_path, ConversionOptions(dtype="int8", max_loss=0.001))
 
 
 def test_a_loss_needs_real_rows(tmp_path):
     with pytest.raises(TranslationFailed, match="at least 8 real rows"):
-        translate("wide", tmp_path, Options(dtype="float16"))
+        translate("wide", tmp_path, ConversionOptions(dtype="float16"))
 
 
 def test_wide_outputs_fit_the_smallest_limit(tmp_path):
@@ -124,7 +125,7 @@ def test_a_model_over_2_gib(tmp_path):
     data = model.with_name("model.onnx.data")
     assert document.onnx.data.size == data.stat().st_size > 2**31
     np.save(tmp_path / "x.npy", [569_999])
-    ran = run(model, [InputFile("", tmp_path / "x.npy")], CPU, cache=CACHE, limits=limits_for(model))
+    ran = run(model, [InputPath("", tmp_path / "x.npy")], CPU, cache=CACHE, limits=limits_for(model))
     assert ran.outputs[0].values[0] == "569999.0"
     assert conforms(model, tmp_path)
     with data.open("r+b") as file:

@@ -9,7 +9,8 @@ import pytest
 
 from polyshare.sandbox.run import PROGRAMS
 from polyshare.translation import certificate
-from polyshare.translation.pipeline import Options, Translated, TranslationFailed
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import Translated, TranslationFailed
 from tests.support.paths import TRANSLATION
 from tests.support.translation.workshop import Workshop, prepare, run, train
 
@@ -124,7 +125,7 @@ def _refused(name: str, fault: str, trained, converted, tmp_path: Path) -> None:
 @pytest.mark.exhaustive
 def test_requested_opset_and_dtype_are_used(trained, tmp_path) -> None:
     made = Workshop(tmp_path / "w").translate(
-        trained("hist_gradient_boosting_regressor"), Options(opset=17, dtype="float32")
+        trained("hist_gradient_boosting_regressor"), ConversionOptions(opset=17, dtype="float32")
     )
     document = certificate.decode(made.certificate.read_bytes())
     assert document.onnx.opset["ai.onnx"] == 17
@@ -136,7 +137,7 @@ def test_requested_opset_and_dtype_are_used(trained, tmp_path) -> None:
 
 def test_unsupported_opset_is_rejected_with_advice(trained, tmp_path) -> None:
     with pytest.raises(TranslationFailed, match="supports opsets"):
-        Workshop(tmp_path / "w").translate(trained("scaled_logistic_regression"), Options(opset=26))
+        Workshop(tmp_path / "w").translate(trained("scaled_logistic_regression"), ConversionOptions(opset=26))
 
 
 @pytest.mark.exhaustive
@@ -151,7 +152,7 @@ def test_certificate_says_what_a_file_of_xgboost_means(name, limit, trained, tmp
 
 @pytest.mark.exhaustive
 def test_stricter_tolerance_rejects_the_translation(trained, tmp_path) -> None:
-    options = Options.from_json({"tolerances": {"float32": {"absolute": 0.0, "relative": 0.0}}})
+    options = ConversionOptions.from_json({"tolerances": {"float32": {"absolute": 0.0, "relative": 0.0}}})
     with pytest.raises(TranslationFailed, match="outside the tolerance"):
         Workshop(tmp_path / "w").translate(trained("hist_gradient_boosting_regressor"), options)
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from polyshare.inference.evaluation.evaluating import SEEN, evaluate
 from polyshare.inference.evaluation.failure import Failure
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.request import ScoringRequest
 
 
 def main() -> None:
@@ -25,7 +25,7 @@ def main() -> None:
     parser.add_argument("--trained", action="append", default=[], type=Path)
     args = parser.parse_args()
     try:
-        found = evaluate(args.model, args.data, Request.of(json.loads(args.options.read_bytes())), args.trained)
+        found = evaluate(args.model, args.data, ScoringRequest.of(json.loads(args.options.read_bytes())), args.trained)
     except Failure as failure:
         _write(args.out / "failure.json", {"problem": failure.problem, "message": str(failure)})
         sys.exit(1)

@@ -10,12 +10,12 @@ import onnx
 from onnx_graph import graphs
 
 from polyshare.inference import Refused
-from polyshare.inference.session import ObservedSession, Target
+from polyshare.inference.session import ObservedSession, ProviderChoice
 
 
 def observed(path: Path, options: dict[str, Any]) -> ObservedSession:
     """`options` has `provider`, `options` and `allow_cpu`. Raises Refused."""
-    target = Target(options["provider"], options["options"], options["allow_cpu"])
+    target = ProviderChoice(options["provider"], options["options"], options["allow_cpu"])
     return ObservedSession(path, target, Path(tempfile.gettempdir()), _named(path))
 
 

@@ -16,7 +16,7 @@ from rows import cast
 from polyshare.data import layout
 from polyshare.data.files import formats, sources
 from polyshare.data.inputs import Input, Reader, RulesWithInputs, Values, takes_images
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import ReadingReport, Unreadable, listed
 from polyshare.data.table import Table
 
 MAX_ROWS = 200_000
@@ -54,7 +54,7 @@ def read(folder: Path, signature: dict[str, Any]) -> Registered:
     inputs, is_example = signature["inputs"], bool(signature.get("example"))
     rules = typing.cast(RulesWithInputs, signature)  # from signature.json
     try:
-        reader = replace(Reader.of(rules, Report(), own=not is_example), labelled=True)
+        reader = replace(Reader.of(rules, ReadingReport(), own=not is_example), labelled=True)
         with_cells = bool(signature.get("reads_cells"))
         pieces, ignored = _read_files(_files(folder, reader), reader, is_example=is_example, with_cells=with_cells)
         count = sum(map(len, pieces))
@@ -105,7 +105,7 @@ def _files(folder: Path, reader: Reader) -> list[sources.Source]:
     is_stated = len(found) == 1
     with suppress(Unreadable):  # the test channel lacks the files that were chosen for training
         found, is_stated = layout.chosen(found, reader.options), is_stated or bool(reader.options.files)
-    splits = layout.tables(found, Report(), stated=is_stated)
+    splits = layout.tables(found, ReadingReport(), stated=is_stated)
     tables = set(splits.get("test") or splits.get("train") or ())
     files = [one for one in found if one in tables or one.suffix == ".npy"]
     if not files:

@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.data.options import PARAMETERS
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.training.dataset import Dataset
 from polyshare.data.training.rows import Encoded
 
@@ -126,7 +126,7 @@ def check_magnitude(estimator: str, rows: Encoded, largest: float) -> None:
             )
 
 
-def _save_report(report: Report) -> None:
+def _save_report(report: ReadingReport) -> None:
     """Write the report, and print its new lines."""
     path = ROOT / "output/data-report.txt"
     printed = path.read_text("utf-8").splitlines() if path.exists() else []

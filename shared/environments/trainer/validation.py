@@ -16,8 +16,8 @@ from data import Refused
 
 from polyshare.data import scores
 from polyshare.data.positive import positive_class
-from polyshare.data.report import Report, Topic, counted, listed
-from polyshare.data.scores import Answers, ClassScores, Finds, Previous
+from polyshare.data.report import ReadingReport, Topic, counted, listed
+from polyshare.data.scores import ClassScores, Finds, LabelledAnswers, Previous
 from polyshare.data.training.folds import Fold, with_every_class
 from polyshare.data.training.rows import Encoded, Rows
 from polyshare.data.training.series import group_columns
@@ -60,7 +60,7 @@ Fit = Callable[[Attempt], Fitted]
 
 def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, float]]:
     """The model, which is that of the last call of `fit`, and its metrics. Adds the scores to the report."""
-    found: dict[str, Answers] = {}
+    found: dict[str, LabelledAnswers] = {}
     if rows.validation is not None:
         rows.report.add(Topic.VALIDATION, f"the {counted(len(rows.validation.y), 'row')} of the validation files")
         final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows)))
@@ -92,7 +92,7 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
     return final, metrics
 
 
-def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, Answers]]:
+def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, LabelledAnswers]]:
     """Fit and score a model for each fold of the training rows. Returns the final model, and the folds' answers."""
     folds = _folds(rows)
     if not folds:
@@ -146,9 +146,9 @@ def _folds(rows: Encoded) -> list[Fold]:
     return [fold for fold in complete if len(fold.held_out)]
 
 
-def _answers(fitted: Fitted, trained: Rows, held_out: Rows, rows: Encoded) -> Answers:
+def _answers(fitted: Fitted, trained: Rows, held_out: Rows, rows: Encoded) -> LabelledAnswers:
     baseline = scores.baseline(trained.y, len(held_out.y), classifies=rows.classifies)
-    answers = Answers(held_out.y, np.ravel(fitted.predict(held_out.x)), baseline, rows.classifies)
+    answers = LabelledAnswers(held_out.y, np.ravel(fitted.predict(held_out.x)), baseline, rows.classifies)
     if not rows.classifies:
         return answers
     return replace(answers, scores=_class_scores(fitted, held_out, rows), positive=_positive(rows.train.y))
@@ -177,7 +177,7 @@ def _with_known_labels(held_out: Rows, rows: Encoded) -> Rows:
     return held_out.take(np.flatnonzero(np.isin(held_out.y, rows.train.y)))
 
 
-def _report_score(split: str, answers: Answers, report: Report) -> None:
+def _report_score(split: str, answers: LabelledAnswers, report: ReadingReport) -> None:
     found = answers.metrics()
     shown = _with_baselines(found, _TITLES)
     baseline = "the most frequent class" if answers.classifies else "the mean"
@@ -192,7 +192,7 @@ def _report_score(split: str, answers: Answers, report: Report) -> None:
         report.warn(f"R² on the {split} rows is not above 0: the model explains none of their differences")
 
 
-def _report_classes(split: str, answers: Answers, report: Report) -> None:
+def _report_classes(split: str, answers: LabelledAnswers, report: ReadingReport) -> None:
     """Accuracy says little about a rare class. The classes with the lowest recall come first."""
     if not answers.classifies:
         return
@@ -207,7 +207,7 @@ def _report_classes(split: str, answers: Answers, report: Report) -> None:
     report.add(Topic.SCORE, f"recall / precision on the {split} rows: {listed(pairs, _SHOWN_CLASSES)}")
 
 
-def _report_previous(split: str, answers: Answers, rows: Encoded) -> None:
+def _report_previous(split: str, answers: LabelledAnswers, rows: Encoded) -> None:
     repeated = answers.against_previous()
     if repeated is None:
         return
@@ -236,7 +236,7 @@ def _named(label: Any) -> str:
     return repr(str(label)[:_LONGEST_CLASS])
 
 
-def _check_steadiness(parts: list[Answers], folds: list[Fold], rows: Encoded) -> None:
+def _check_steadiness(parts: list[LabelledAnswers], folds: list[Fold], rows: Encoded) -> None:
     """Warn if the score depends much on the period or on the groups, since the next ones will differ again."""
     if rows.split.is_random:
         return

@@ -28,7 +28,7 @@ _MAX_HEADER = 16 * 1024  # bytes; a header can have a chain of certificates
 
 
 @dataclass(frozen=True, slots=True)
-class Issuer:
+class AcceptedIssuer:
     """An issuer whose tokens are accepted. `groups` maps its groups to roles, instead of the claim `orgs`."""
 
     url: str
@@ -68,10 +68,10 @@ class Issuer:
             raise Unauthenticated("the token's orgs claim is not {organisation: reader | publisher | admin}") from error
 
 
-class Authenticator:
+class TokenAuthenticator:
     """Verifies tokens. Caches the issuers' keys, and verified tokens until they expire."""
 
-    def __init__(self, *issuers: Issuer) -> None:
+    def __init__(self, *issuers: AcceptedIssuer) -> None:
         self._issuers = {issuer.url: issuer for issuer in issuers}
         self._keys = {issuer.url: IssuerKeys(issuer.url, partial(_read_keys, issuer)) for issuer in issuers}
         self._known: dict[bytes, tuple[float, Caller]] = {}
@@ -150,7 +150,7 @@ class Authenticator:
         return float(expires), Login(caller, issued, issuer.is_embedded)
 
 
-def _read_keys(issuer: Issuer) -> Any:
+def _read_keys(issuer: AcceptedIssuer) -> Any:
     from joserfc.jwk import KeySet
 
     if issuer.jwks_file:

@@ -32,7 +32,7 @@ STARTED = (JobState.QUEUED, JobState.RUNNING, JobState.PUBLISHING)
 UNFINISHED = (JobState.WAITING, *STARTED)
 
 
-class Inbox(msgspec.Struct, frozen=True):
+class IngestFiles(msgspec.Struct, frozen=True):
     """The files of an ingest: their folder, number and size, and the object in the store that lists them."""
 
     folder: str
@@ -43,7 +43,7 @@ class Inbox(msgspec.Struct, frozen=True):
     key_digest: str
 
 
-class Job(msgspec.Struct, frozen=True, kw_only=True):
+class JobRow(msgspec.Struct, frozen=True, kw_only=True):
     """A row of `jobs`; see the table for the columns."""
 
     id: str
@@ -56,7 +56,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     last_report: float | None = None
     created: float
     organisations: list[str] | None = None
-    inbox: Inbox | None = None
+    inbox: IngestFiles | None = None
     log_tail: str = ""
     completion: bytes | None = None
     traceparent: str | None = None
@@ -66,17 +66,17 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         return self.state in (JobState.DONE, JobState.FAILED)
 
 
-def read_job(row: sa.Row[Any]) -> Job:
+def read_job(row: sa.Row[Any]) -> JobRow:
     """A job from a row that has all columns of `jobs`."""
-    return decoding.convert(row, Job, from_attributes=True)
+    return decoding.convert(row, JobRow, from_attributes=True)
 
 
-def get_job(connection: sa.Connection, job: str) -> Job:
+def get_job(connection: sa.Connection, job: str) -> JobRow:
     """A job that is known to exist."""
     return read_job(connection.execute(sa.select(jobs).where(jobs.c.id == job)).one())
 
 
-def find_job(connection: sa.Connection, query: sa.Select[Any], values: Mapping[str, Any] = {}) -> Job | None:
+def find_job(connection: sa.Connection, query: sa.Select[Any], values: Mapping[str, Any] = {}) -> JobRow | None:
     """The first job in a query's result."""
     row = connection.execute(query, values).first()
     return None if row is None else read_job(row)

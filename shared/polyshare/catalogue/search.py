@@ -28,7 +28,7 @@ _NUMERIC = (
 )
 
 
-class Found(NamedTuple):
+class FieldValue(NamedTuple):
     """The value of a name in an asset."""
 
     value: Scalar
@@ -82,19 +82,19 @@ def with_score(connection: sa.Connection, page: Sequence[Asset], name: str) -> s
     return set(connection.scalars(query.where(field_values.c.asset.in_([asset.id for asset in page]))))
 
 
-def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, Found]]:
+def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, FieldValue]]:
     """The values of these names, by asset."""
     wanted = field_values.c.name.in_([stored for name in names for stored in _ranks(name)])
     rows = connection.execute(sa.select(field_values).where(field_values.c.asset.in_([a.id for a in page]), wanted))
     values = {(row.asset, row.name): row.text if row.number is None else row.number for row in rows}
-    answer: dict[str, dict[str, Found]] = {asset.id: {} for asset in page}
+    answer: dict[str, dict[str, FieldValue]] = {asset.id: {} for asset in page}
     for asset in page:
         parameters = asset.parameters
         for name in names:
             if stored := next((one for one in _ranks(name) if (asset.id, one) in values), None):
-                answer[asset.id][name] = Found(values[asset.id, stored], stored == _VALIDATION + name)
+                answer[asset.id][name] = FieldValue(values[asset.id, stored], stored == _VALIDATION + name)
             elif name.removeprefix(_PARAMETER) in parameters:
-                answer[asset.id][name] = Found(parameters[name.removeprefix(_PARAMETER)])
+                answer[asset.id][name] = FieldValue(parameters[name.removeprefix(_PARAMETER)])
     return answer
 
 

@@ -21,7 +21,7 @@ COLOURS = {"MATCH": "green", "MISMATCH": "red", "DIFFERENT-ENVIRONMENT": "yellow
 
 
 @dataclass(frozen=True, slots=True)
-class Attest:
+class AttestOptions:
     """The options of an attestation."""
 
     wanted: bool
@@ -52,7 +52,7 @@ def with_attest(command: Callable[..., int | None]) -> Callable[..., int | None]
     def wrapped(
         out: Output, *, wanted: bool, organisation: str | None, sign: Path | None, **arguments: Any
     ) -> int | None:
-        return command(out, attest=Attest(wanted, organisation, sign), **arguments)
+        return command(out, attest=AttestOptions(wanted, organisation, sign), **arguments)
 
     return wrapped
 

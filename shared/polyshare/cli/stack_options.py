@@ -44,9 +44,9 @@ def served(command: Callable[..., None]) -> Callable[..., None]:
     )
     @wraps(command)
     def act(host: str | None, https_port: int, certificate: str, **others: Any) -> None:
-        from polyshare.stack.embedded.caddy import Address
+        from polyshare.stack.embedded.caddy import SiteAddress
 
-        command(address=None if host is None else Address(host, https_port, certificate), **others)
+        command(address=None if host is None else SiteAddress(host, https_port, certificate), **others)
 
     return act
 

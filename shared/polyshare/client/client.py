@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from polyshare.client.files.reader import File
     from polyshare.client.local.trial import Trial
     from polyshare.domain.changes import Changes
-    from polyshare.domain.listing import Listed, Listing
+    from polyshare.domain.listing import FileList, ListedFile
     from polyshare.inference import Answers
     from polyshare.serving.model import Model
     from polyshare.translation.certificate import Certificate
@@ -616,7 +616,7 @@ class Client:
             self._connection, ref, Path(folder), paths, part=part, force=force, progress=progress, max_age=max_age
         )
 
-    def files(self, ref: str | api.AssetDocument) -> Listing:
+    def files(self, ref: str | api.AssetDocument) -> FileList:
         """An iterable of an asset's files, sorted by path. Each has `path`, `size` and `sha256`."""
         from polyshare.client import reading
 
@@ -635,7 +635,7 @@ class Client:
 
         return reading.diff(self._connection, old, new, progress or default_progress())
 
-    def open(self, ref: str | api.AssetDocument, path: str | Listed) -> File:
+    def open(self, ref: str | api.AssetDocument, path: str | ListedFile) -> File:
         """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.
 
         Raises Invalid if the asset has no such file.
@@ -696,9 +696,9 @@ class Client:
             allow_revoked: Accept revoked sources, but no revoked model.
         """
         from polyshare.client.copies import Policy
-        from polyshare.serving.model import Hardware, load_from
+        from polyshare.serving.model import RuntimeOptions, load_from
 
-        hardware = Hardware(provider, options or {}, allow_cpu, threads)
+        hardware = RuntimeOptions(provider, options or {}, allow_cpu, threads)
         return load_from(self._connection, model, Policy(max_age, allow_revoked), hardware)
 
     def predict(self, model: str | PathLike[str], data: Any) -> Answers:

@@ -77,7 +77,7 @@ class Copy:
 
 
 @dataclass(frozen=True, slots=True)
-class Registry:
+class CopiedRegistry:
     """The source of copies. With `onnx`, the copy of a model is that of its translation."""
 
     connection: Connection

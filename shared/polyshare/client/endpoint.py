@@ -14,7 +14,7 @@ import httpx
 import msgspec
 
 from polyshare import errors
-from polyshare.client.auth.device_flow import Session
+from polyshare.client.auth.device_flow import ProfileToken
 from polyshare.client.profile import Profile
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
@@ -40,12 +40,12 @@ class Endpoint:
     """The functions of one registry, with one caller's credentials."""
 
     def __init__(
-        self, profile: Profile, connections: Connections, trace: str = "", session: Session | None = None
+        self, profile: Profile, connections: Connections, trace: str = "", session: ProfileToken | None = None
     ) -> None:
         self.profile = profile
         self.connections = connections
         self._trace = trace
-        self._session = session or Session(profile)
+        self._session = session or ProfileToken(profile)
 
     def traced(self) -> Endpoint:
         """A copy whose calls all belong to one new trace."""

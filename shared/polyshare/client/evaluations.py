@@ -63,14 +63,14 @@ def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> d
     """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
     from polyshare.data import columns, layout
     from polyshare.data.files.sources import Source, is_clutter
-    from polyshare.data.report import Refused, Report
+    from polyshare.data.report import ReadingReport, Refused
     from polyshare.inference.evaluation.request import reading_of
     from polyshare.inference.evaluation.rows import SPLITS
 
     document = client.checked_document(dataset)
     files = [Source(file.path, Path()) for file in client.files(document) if not is_clutter(file.path)]
     try:
-        splits = layout.tables(files, Report())
+        splits = layout.tables(files, ReadingReport())
         scored = next((splits[name] for name in SPLITS if splits.get(name)), [])
         first = min(scored, key=layout.rank, default=None)
         if first is None:

@@ -18,7 +18,7 @@ _MIN_BYTES = 10_000_000  # less takes too short to show
 def default_progress() -> Progress:
     """Bars in a notebook, otherwise notes as warnings of the logger `polyshare`."""
     shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
-    return Bars() if hasattr(shell, "kernel") else Logged()
+    return NotebookBars() if hasattr(shell, "kernel") else Logged()
 
 
 class Logged(Silent):
@@ -26,7 +26,7 @@ class Logged(Silent):
         logging.getLogger("polyshare").warning("%s", printable(text))
 
 
-class Bars:
+class NotebookBars:
     """One line for each step, such as `fetching 1.2 of 3.4 GB`."""
 
     def begin(self, what: str, total: int) -> None:

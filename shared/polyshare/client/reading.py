@@ -13,14 +13,14 @@ from polyshare.client.connection import Connection
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.fetch import Fetched, fetch
 from polyshare.client.files.next_version import Edited
-from polyshare.client.files.reader import File, Reader
+from polyshare.client.files.reader import File, RawFile
 from polyshare.client.proofs.documents import check, checked_document
 from polyshare.client.proofs.ledger import trusted
 from polyshare.disk.folder import hash_sources
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind
 from polyshare.domain.changes import Changes
-from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.selection import Selection
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.ledger.record import Record
@@ -69,7 +69,7 @@ def translation_of(connection: Connection, ref: str | api.AssetDocument) -> api.
     return document
 
 
-def list_files(connection: Connection, ref: str | api.AssetDocument) -> Listing:
+def list_files(connection: Connection, ref: str | api.AssetDocument) -> FileList:
     return open_listing(connection.endpoint, checked_document(connection, ref), cache=connection.cache)
 
 
@@ -90,7 +90,7 @@ def diff(connection: Connection, old: str, new: str | PathLike[str], progress: P
     return Changes.between(before, {source.path: source.hashed.digest.sha256.hex() for source in sources})
 
 
-def open_file(connection: Connection, ref: str | api.AssetDocument, path: str | Listed) -> File:
+def open_file(connection: Connection, ref: str | api.AssetDocument, path: str | ListedFile) -> File:
     """Open a file of an asset. Raises Invalid if there is none at this path."""
     if isinstance(ref, api.AssetDocument) and not isinstance(path, str):
         document = ref  # `list_files` has checked it
@@ -100,4 +100,4 @@ def open_file(connection: Connection, ref: str | api.AssetDocument, path: str | 
     found = next((file for file in listing if path in (file, file.path)), None)
     if found is None:
         raise Invalid(f"{document.id} has no file {path!r}: polyshare show {document.id} --files lists them")
-    return File(Reader(connection.endpoint, document.id, found), 1 << 20)
+    return File(RawFile(connection.endpoint, document.id, found), 1 << 20)

@@ -8,7 +8,7 @@ from pathlib import Path
 from polyshare.data.cells import numbers
 from polyshare.data.files import formats, sources
 from polyshare.data.options import Options
-from polyshare.data.report import Report
+from polyshare.data.report import ReadingReport
 from polyshare.data.table import Table
 from polyshare.data.training import inference
 
@@ -17,13 +17,13 @@ _ROWS = 10_000  # that decide the types
 
 def describe(path: Path, parameters: Mapping[str, str]) -> dict[str, str]:
     """Each column's type: number, date, time or text. Raises Unreadable."""
-    options, report = Options.of(parameters), Report()
+    options, report = Options.of(parameters), ReadingReport()
     source, *_ = sources.find(path, path.name)
     table = formats.read(source, options, report, most=_ROWS)
     return {name: _type(table, name, options, report) for name in table.columns}
 
 
-def _type(table: Table, name: str, options: Options, report: Report) -> str:
+def _type(table: Table, name: str, options: Options, report: ReadingReport) -> str:
     column = numbers.read(table, name, options)
     if inference.has_digit_dates([table], name, column.values, options):
         return "date"

@@ -29,7 +29,7 @@ import numpy as np
 
 from polyshare.data.cells import dates, numbers, prose, times, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed, counted
+from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted
 from polyshare.data.table import Table, check_size
 
 Feature = dict[str, Any]
@@ -41,7 +41,7 @@ def apply(
     encoding: Encoding,
     table: Table,
     options: Options,
-    report: Report,
+    report: ReadingReport,
     known: Mapping[str, numbers.Numbers] = {},
     room: np.ndarray | None = None,
 ) -> np.ndarray:
@@ -56,7 +56,9 @@ def apply(
     return x
 
 
-def batches(encoding: Encoding, table: Table, options: Options, report: Report, size: int) -> Iterator[np.ndarray]:
+def batches(
+    encoding: Encoding, table: Table, options: Options, report: ReadingReport, size: int
+) -> Iterator[np.ndarray]:
     """Like `apply`, with at most `size` rows of X at a time. The cells are read as those of one table."""
     columns = list(_read(encoding, table, options, report, {}))
     for start in range(0, len(table), size):
@@ -97,7 +99,7 @@ class _Column:
 
 
 def _read(
-    encoding: Encoding, table: Table, options: Options, report: Report, known: Mapping[str, numbers.Numbers]
+    encoding: Encoding, table: Table, options: Options, report: ReadingReport, known: Mapping[str, numbers.Numbers]
 ) -> Iterator[_Column]:
     places = places_of(encoding)
     for name, positions in zip(match(table, list(places)), places.values(), strict=True):
@@ -147,7 +149,7 @@ def match(table: Table, wanted: Sequence[str]) -> list[str]:
     return list(found)
 
 
-def by_position(table: Table, candidates: Sequence[Sequence[str]], report: Report) -> Table:
+def by_position(table: Table, candidates: Sequence[Sequence[str]], report: ReadingReport) -> Table:
     """Name the columns by the first candidate of the table's width, if the table or the candidate has no names."""
     for names in candidates:
         has_names = not all(name.isdecimal() and int(name) < len(candidates[0]) for name in names)
@@ -163,7 +165,7 @@ def by_position(table: Table, candidates: Sequence[Sequence[str]], report: Repor
 
 
 def numbers_of(
-    table: Table, name: str, unit: str, options: Options, report: Report, found: numbers.Numbers | None = None
+    table: Table, name: str, unit: str, options: Options, report: ReadingReport, found: numbers.Numbers | None = None
 ) -> np.ndarray:
     """A column that must have numbers, in `unit` or without one. True is 1 and false 0."""
     found = found or numbers.read(table, name, options)
@@ -191,7 +193,9 @@ def numbers_of(
     return values
 
 
-def days_of(table: Table, name: str, trained: str | None, options: Options, report: Report | None = None) -> np.ndarray:
+def days_of(
+    table: Table, name: str, trained: str | None, options: Options, report: ReadingReport | None = None
+) -> np.ndarray:
     """A column that must have dates, as days since 1970. `trained` is the order in the training data."""
     found = dates.read(table, name, options)
     fitting = _fitting_orders(table, name, found)
@@ -227,7 +231,7 @@ def _fitting_orders(table: Table, name: str, found: dates.Dates) -> list[str]:
     return fitting
 
 
-def _note_order(table: Table, name: str, found: dates.Dates, order: str, report: Report) -> None:
+def _note_order(table: Table, name: str, found: dates.Dates, order: str, report: ReadingReport) -> None:
     """Report dates that could have another meaning without the other rows."""
     differs = np.any([~np.isnan(other) & (other != found.days[order]) for other in found.days.values()], axis=0)
     if len(rows := np.flatnonzero(differs[found.codes])):
@@ -240,14 +244,14 @@ def _dates_advice(orders: Sequence[str]) -> str:
 
 
 def moments_of(
-    table: Table, name: str, trained: str | None, options: Options, report: Report | None = None
+    table: Table, name: str, trained: str | None, options: Options, report: ReadingReport | None = None
 ) -> np.ndarray:
     """Like `days_of`, with the time of day as a fraction. A date without a time means midnight."""
     hours = np.nan_to_num(times.after_date(table.columns[name]))
     return np.asarray(days_of(table, name, trained, options, report) + hours / times.HOURS)
 
 
-def words_of(table: Table, name: str, features: Encoding, report: Report) -> prose.Weights:
+def words_of(table: Table, name: str, features: Encoding, report: ReadingReport) -> prose.Weights:
     """The weights of a column's words, which are the `features`."""
     found = prose.weights(table.columns[name], [one["word"] for one in features], [one["idf"] for one in features])
     empty = np.flatnonzero(np.bincount(found.rows, minlength=len(table)) == 0)
@@ -256,7 +260,7 @@ def words_of(table: Table, name: str, features: Encoding, report: Report) -> pro
     return found
 
 
-def categories_of(table: Table, name: str, known: Sequence[str], options: Options, report: Report) -> np.ndarray:
+def categories_of(table: Table, name: str, known: Sequence[str], options: Options, report: ReadingReport) -> np.ndarray:
     """The position of each cell's text in `known`, or -1."""
     texts, codes = words.read(table.columns[name])
     positions = words.positions(texts, known)
@@ -270,7 +274,7 @@ def categories_of(table: Table, name: str, known: Sequence[str], options: Option
     return np.asarray(positions[codes])
 
 
-def _times_of(table: Table, name: str, features: Encoding, options: Options, report: Report) -> np.ndarray:
+def _times_of(table: Table, name: str, features: Encoding, options: Options, report: ReadingReport) -> np.ndarray:
     """A column of dates or times, in days."""
     first = features[0]
     if "part" in first:

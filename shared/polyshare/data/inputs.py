@@ -15,7 +15,7 @@ from polyshare.data.files import charsets, formats, parts, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.options import LAYOUT, Options
-from polyshare.data.report import Report, Topic, Unreadable, counted, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, counted, listed
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 
@@ -61,14 +61,14 @@ class Reader:
     had_header: bool
     target: str | None
     options: Options
-    report: Report
+    report: ReadingReport
     labelled: bool = False  # whether a further last column is the target
     texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
     targets: Sequence[str] = ()  # instead of `target`, if the model has several
 
     @classmethod
     def of(
-        cls, signature: RulesWithInputs, report: Report, parameters: Mapping[str, str] = {}, *, own: bool = False
+        cls, signature: RulesWithInputs, report: ReadingReport, parameters: Mapping[str, str] = {}, *, own: bool = False
     ) -> Reader:
         """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
         reading = signature.get("reading") or {}

@@ -12,7 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data.scores import Answers, Finds, Ranking, Tally, share_above
+from polyshare.data.scores import Finds, LabelledAnswers, ScoreCounts, Tally, share_above
 
 Interval = tuple[float, float]
 
@@ -22,7 +22,7 @@ _PRIOR_ROWS = 3
 _NORMAL_VARIANCES = {"mae": math.pi / 2 - 1, "mse": 2.0, "r2": 4.0}  # of a row's term, relative to the mean
 
 
-def intervals(answers: Answers, values: Mapping[str, float]) -> dict[str, Interval]:
+def intervals(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[str, Interval]:
     """The interval of each metric. `values` are the metrics of these answers."""
     found = _of_classes(answers, values) if answers.classifies else _of_quantities(answers, values)
     return {name: _covering(one, (values[name], values[name])) for name, one in found.items()}  # despite rounding
@@ -37,7 +37,7 @@ def of_finds(finds: Finds) -> dict[str, Interval]:
     return {name: _covering(one, (values[name], values[name])) for name, one in found.items()}
 
 
-def _of_classes(answers: Answers, values: Mapping[str, float]) -> dict[str, Interval]:
+def _of_classes(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[str, Interval]:
     tally = Tally.of(answers.predicted, answers.true)
     found = {
         "accuracy": _wilson(values["accuracy"], len(answers.true)),
@@ -51,7 +51,7 @@ def _of_classes(answers: Answers, values: Mapping[str, float]) -> dict[str, Inte
     return found
 
 
-def _of_rankings(rankings: Sequence[Ranking]) -> dict[str, Interval]:
+def _of_rankings(rankings: Sequence[ScoreCounts]) -> dict[str, Interval]:
     """Both metrics are treated as shares. The average precision is a mean over the rows of its class."""
     values = [one.metrics() for one in rankings]
     areas, precisions = (np.array([one[name] for one in values]) for name in ("roc_auc", "average_precision"))
@@ -65,7 +65,7 @@ def _of_rankings(rankings: Sequence[Ranking]) -> dict[str, Interval]:
     }
 
 
-def _effective_rows(ranking: Ranking, area: float) -> float:
+def _effective_rows(ranking: ScoreCounts, area: float) -> float:
     """The number of rows on which a share varies as much as this ROC AUC.
 
     DeLong's variance needs no assumption, but it is too small if few rows are ranked wrongly. Then Newcombe's holds.
@@ -126,7 +126,7 @@ def _of_mean(shares: np.ndarray, lows: np.ndarray, highs: np.ndarray, widening: 
     return max(mean - below, 0), min(mean + above, 1)
 
 
-def _of_quantities(answers: Answers, values: Mapping[str, float]) -> dict[str, Interval]:
+def _of_quantities(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[str, Interval]:
     """The delta method, on the logarithms of MAE, MSE and 1 - R²."""
     errors = np.abs(np.asarray(answers.predicted, np.float64) - answers.true)
     if not errors.any():

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, Unreadable, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
 
 REVISION = 2  # of these rules, which a training records
 _JOINED_SINCE = 2  # the first revision that knows names such as datatest.txt
@@ -63,7 +63,9 @@ def chosen(sources: Sequence[Source], options: Options) -> list[Source]:
     return [one for one in sources if not options.files or one in found or _in_test_channel(one)]
 
 
-def tables(sources: Sequence[Source], report: Report, *, stated: bool = False, revision: int = REVISION) -> Splits:
+def tables(
+    sources: Sequence[Source], report: ReadingReport, *, stated: bool = False, revision: int = REVISION
+) -> Splits:
     """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
     found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
@@ -127,7 +129,7 @@ def _in_test_channel(source: Source) -> bool:
     return source.folders[:1] == ("test",)
 
 
-def _without_copies(sources: list[Source], report: Report) -> list[Source]:
+def _without_copies(sources: list[Source], report: ReadingReport) -> list[Source]:
     """Keep one of the files that differ only in format, such as a.csv and a.parquet: that of the best rank."""
     kept = list(sources)
     originals: dict[tuple[str | None, ...], Source] = {}

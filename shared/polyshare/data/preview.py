@@ -19,7 +19,7 @@ from polyshare.data.cells import numbers
 from polyshare.data.files import formats, header, sources
 from polyshare.data.inputs import Reader
 from polyshare.data.options import Options
-from polyshare.data.report import Line, Report, Topic, Unreadable
+from polyshare.data.report import Line, ReadingReport, Topic, Unreadable
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 
@@ -29,7 +29,7 @@ _CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
 
 def excerpt(path: str, name: str, partial: bool, rules: Rules | None) -> dict[str, Any]:
     """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
-    splits = layout.tables(sources.find(Path(path), name), Report())
+    splits = layout.tables(sources.find(Path(path), name), ReadingReport())
     files = splits.get("train") or splits.get("test")
     if not files:
         return {"file": ""}
@@ -40,7 +40,7 @@ def excerpt(path: str, name: str, partial: bool, rules: Rules | None) -> dict[st
 
 
 def _first_cells(source: sources.Source, *, partial: bool) -> dict[str, Any]:
-    report = Report()
+    report = ReadingReport()
     table = formats.read(source, Options(), report, most=header.ROWS, partial=partial)
     shown = list(table.head(_ROWS).columns.items())[:_COLUMNS]
     columns = [[text.strip()[:_CELL] for text in (name, *texts(cells).to_pylist())] for name, cells in shown]
@@ -49,7 +49,7 @@ def _first_cells(source: sources.Source, *, partial: bool) -> dict[str, Any]:
 
 
 def _first_inputs(source: sources.Source, rules: Rules, *, partial: bool) -> dict[str, Any]:
-    report = Report()
+    report = ReadingReport()
     reader = Reader.of({**rules, "inputs": []}, report, own=not rules.get("example"))
     table = reader.table(source, header.ROWS, partial=partial)
     if not reader.encoding:

@@ -59,7 +59,7 @@ class Unreadable(Refused):
 
 
 @dataclass
-class Report:
+class ReadingReport:
     """Lines for the user about how data were read, each with a topic."""
 
     lines: dict[Line, None] = field(default_factory=dict)
@@ -92,7 +92,7 @@ class Report:
 
 
 @dataclass
-class Totals(Report):
+class Totals(ReadingReport):
     """A report about rows that are read in batches, and only once. It adds up their counts."""
 
     _counts: dict[object, tuple[int, str]] = field(default_factory=dict)  # with the first place
@@ -100,7 +100,7 @@ class Totals(Report):
     def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
         earlier, first = self._counts.get((noun, about), (0, place))
         self._counts[noun, about] = earlier + count, first
-        before = Report()
+        before = ReadingReport()
         before.count(earlier, noun, detail, first, about)
         for line in before.lines:
             self.lines.pop(line, None)

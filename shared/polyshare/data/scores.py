@@ -63,7 +63,7 @@ class Previous:
 
 
 @dataclass(frozen=True)
-class Answers:
+class LabelledAnswers:
     """The true labels of some rows, and the answers of a model and of its baseline."""
 
     true: np.ndarray
@@ -74,7 +74,7 @@ class Answers:
     positive: Any = None  # the class that the model is meant to find, if there are two
     previous: Previous | None = None  # if the rows have an order in time
 
-    def take(self, rows: np.ndarray) -> Answers:
+    def take(self, rows: np.ndarray) -> LabelledAnswers:
         return replace(
             self,
             true=self.true[rows],
@@ -96,16 +96,16 @@ class Answers:
             found |= {f"{name}_previous": value for name, value in repeated._of_answers(repeated.baseline).items()}
         return found
 
-    def rankings(self) -> Iterator[Ranking]:
+    def rankings(self) -> Iterator[ScoreCounts]:
         """That of the positive class, or else that of each class that occurs. There are none without another class."""
         if self.scores is None:
             return
         for label in np.unique(self.true) if self.positive is None else [self.positive]:
             is_member = self.true == label
             if is_member.any() and not is_member.all():
-                yield Ranking.of(is_member, self.scores.of_class(label))
+                yield ScoreCounts.of(is_member, self.scores.of_class(label))
 
-    def against_previous(self) -> Answers | None:
+    def against_previous(self) -> LabelledAnswers | None:
         """The rows that have a previous value, with that value as their baseline; None if there are none."""
         if self.previous is None or not self.previous.is_known.any():
             return None
@@ -173,14 +173,14 @@ class Finds:
 
 
 @dataclass(frozen=True)
-class Ranking:
+class ScoreCounts:
     """The numbers of rows of one class, and of the other rows, that have each score. The highest score comes first."""
 
     members: np.ndarray
     others: np.ndarray
 
     @classmethod
-    def of(cls, is_member: np.ndarray, scores: np.ndarray) -> Ranking:
+    def of(cls, is_member: np.ndarray, scores: np.ndarray) -> ScoreCounts:
         different, places = np.unique(scores, return_inverse=True)
         count = partial(np.bincount, minlength=len(different))
         return cls(count(places[is_member])[::-1], count(places[~is_member])[::-1])
@@ -194,7 +194,7 @@ class Ranking:
 
     def trivial_metrics(self) -> dict[str, float]:
         """Those of a model that gives all rows the same score."""
-        return Ranking(self.members.sum(keepdims=True), self.others.sum(keepdims=True)).metrics()
+        return ScoreCounts(self.members.sum(keepdims=True), self.others.sum(keepdims=True)).metrics()
 
 
 @dataclass(frozen=True)
@@ -216,7 +216,7 @@ class Tally:
         return cls(count(labels), count(answers), count(labels[is_hit]), pairs[:, ~is_hit])
 
 
-def pooled(parts: Sequence[Answers]) -> Answers:
+def pooled(parts: Sequence[LabelledAnswers]) -> LabelledAnswers:
     """The answers of models with the same classes, without the previous values."""
     true = np.concatenate([part.true for part in parts])
     predicted = np.concatenate([part.predicted for part in parts])
@@ -225,7 +225,7 @@ def pooled(parts: Sequence[Answers]) -> Answers:
     scores = None
     if first.scores:
         scores = replace(first.scores, values=np.concatenate([part.scores.values for part in parts if part.scores]))
-    return Answers(true, predicted, trivial, first.classifies, scores, first.positive)
+    return LabelledAnswers(true, predicted, trivial, first.classifies, scores, first.positive)
 
 
 def share_above(counts: np.ndarray) -> np.ndarray:

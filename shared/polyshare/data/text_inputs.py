@@ -20,14 +20,14 @@ import numpy as np
 from polyshare.data import encoding
 from polyshare.data.cells import words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table, distinct
 
 Rule = Mapping[str, Any]
 _TIME_OF_DAY = re.compile(r"\d:\d\d")
 
 
-def read(table: Table, name: str, rule: Rule, options: Options, report: Report) -> np.ndarray:
+def read(table: Table, name: str, rule: Rule, options: Options, report: ReadingReport) -> np.ndarray:
     """The texts of a column, as an array of objects. Raises Unreadable."""
     options = options.for_column(name)
     if rule.get("dates"):
@@ -42,7 +42,7 @@ def read(table: Table, name: str, rule: Rule, options: Options, report: Report) 
     return found
 
 
-def _dates(table: Table, name: str, options: Options, report: Report) -> np.ndarray:
+def _dates(table: Table, name: str, options: Options, report: ReadingReport) -> np.ndarray:
     cells, codes = words.read(table.columns[name])
     absent = words.missing_values(options)
     standard = ["" if cell.lower() in absent else _of_iso(cell) for cell in cells]

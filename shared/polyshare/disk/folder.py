@@ -20,7 +20,7 @@ from polyshare.disk.progress import Progress, with_progress
 from polyshare.disk.scan import scan
 from polyshare.domain import listing
 from polyshare.domain.hashing import Hashed
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
 from polyshare.domain.selection import Selection, few
 from polyshare.errors import Invalid, Mismatch
@@ -28,13 +28,13 @@ from polyshare.errors import Invalid, Mismatch
 _READING = Lock()  # packs: more threads would mostly wait for each other
 
 
-class Source(msgspec.Struct, frozen=True, gc=False):
+class LocalSource(msgspec.Struct, frozen=True, gc=False):
     """A file on disk, its path in the asset, and its digests. A pack has the small files that it consists of."""
 
     path: str
     file: str
     hashed: Hashed
-    files: Sequence[Source] = ()
+    files: Sequence[LocalSource] = ()
     folder: object = None  # a temporary folder that must last as long as this file
 
     @property
@@ -66,7 +66,7 @@ class Source(msgspec.Struct, frozen=True, gc=False):
         return Mismatch(f"{self.file} changed during the registration: register it again")
 
 
-def check_unchanged(sources: Iterable[Source], progress: Progress) -> None:
+def check_unchanged(sources: Iterable[LocalSource], progress: Progress) -> None:
     """Raises Mismatch for a file that changed since it was hashed."""
     files = [file for source in sources for file in source.files or (source,)]
     again = with_progress(sha256_files, (file.file for file in files), (file.size for file in files), progress)
@@ -82,7 +82,7 @@ def hash_sources(
     *,
     links: bool = False,
     keeps_empty: bool = False,
-) -> list[Source]:
+) -> list[LocalSource]:
     """Find files as `scan` does, and hash them on all cores. Raises Invalid, or Mismatch if one changes meanwhile.
 
     Empty folders get a note, unless the caller `keeps_empty` ones with `empty_folders`.
@@ -96,10 +96,10 @@ def hash_sources(
         progress.note(note)
     files = [file for _, file in found]
     hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
-    return [Source(name, file, digest) for (name, file), digest in zip(found, hashed, strict=True)]
+    return [LocalSource(name, file, digest) for (name, file), digest in zip(found, hashed, strict=True)]
 
 
-def empty_folders(path: Path, selection: Selection) -> list[Source]:
+def empty_folders(path: Path, selection: Selection) -> list[LocalSource]:
     """An empty file for each folder without a selected file: training code may expect to write there."""
     folder = tempfile.TemporaryDirectory(prefix="polyshare-")
     marker = Path(folder.name, ".polyshare-folder")
@@ -111,13 +111,13 @@ def empty_folders(path: Path, selection: Selection) -> list[Source]:
         if not folders and not any(selection.takes(above + name) for name in files):
             with suppress(Invalid):
                 name = check_path(above + marker.name)
-                found.append(Source(name, str(marker), hash_file(marker), folder=folder))
+                found.append(LocalSource(name, str(marker), hash_file(marker), folder=folder))
     if not found:
         folder.cleanup()
     return found
 
 
-def pack(sources: list[Source]) -> list[Source]:
+def pack(sources: list[LocalSource]) -> list[LocalSource]:
     """Put small files into packs if there are many. The result has the packs, the larger files and the list of all."""
     small = [source for source in sources if source.size <= packs.LARGEST_FILE]
     if len(small) < packs.FEWEST:
@@ -127,9 +127,9 @@ def pack(sources: list[Source]) -> list[Source]:
     folder = tempfile.TemporaryDirectory(prefix="polyshare-")
     file = Path(folder.name, LIST)
 
-    def listed(source: Source) -> Listed:
+    def listed(source: LocalSource) -> ListedFile:
         if source.size > packs.LARGEST_FILE:
-            return Listed.of(source.entry)
+            return ListedFile.of(source.entry)
         return packer.add(source.path, source.size, source.hashed.digest.sha256)
 
     with file.open("wb") as target:
@@ -139,15 +139,15 @@ def pack(sources: list[Source]) -> list[Source]:
     found = [source for source in sources if source.size > packs.LARGEST_FILE]
     for pack, end in zip(packer.packs, ends, strict=True):
         hashed = Hashed(pack.entry.digest, (pack.entry.digest.sha256,))
-        found.append(Source(pack.entry.path, "", hashed, small[pack.first : end]))
-    return [*found, Source(LIST, str(file), hash_file(file), folder=folder)]
+        found.append(LocalSource(pack.entry.path, "", hashed, small[pack.first : end]))
+    return [*found, LocalSource(LIST, str(file), hash_file(file), folder=folder)]
 
 
-def manifest_of(sources: Sequence[Source]) -> Manifest:
+def manifest_of(sources: Sequence[LocalSource]) -> Manifest:
     return Manifest.of(source.entry for source in sources)
 
 
-def split(sources: Sequence[Source], rule: str) -> list[Source]:
+def split(sources: Sequence[LocalSource], rule: str) -> list[LocalSource]:
     """Sort files into train/ and test/. The rule is the fraction for test, such as 0.2, or test=GLOB.
 
     A fraction selects the files with the smallest digests, so the split is reproducible.

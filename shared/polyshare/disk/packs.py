@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from polyshare.disk import tar
 from polyshare.domain.hashing import Digest
-from polyshare.domain.listing import Listed, member
+from polyshare.domain.listing import ListedFile, member
 from polyshare.domain.manifest import LARGEST_PACK, Entry, check_path, leaf, pack_path
 from polyshare.errors import Invalid, Mismatch
 
@@ -43,12 +43,12 @@ class Packer:
         self._count = self._first = self._size = 0
         self._members = hashlib.sha256()
 
-    def add(self, path: str, size: int, sha256: bytes) -> Listed:
+    def add(self, path: str, size: int, sha256: bytes) -> ListedFile:
         header = tar.header_size(path, size)
         needed = header + size + -size % tar.BLOCK
         if self._size and self._size + needed + len(tar.END) > LARGEST_PACK:
             self.close()
-        file = Listed(path, size, sha256.hex(), pack=len(self.packs), offset=self._size + header)
+        file = ListedFile(path, size, sha256.hex(), pack=len(self.packs), offset=self._size + header)
         self._members.update(member(file.leaf, file.offset))
         self._count, self._size = self._count + 1, self._size + needed
         if int.from_bytes(sha256[-8:], "big") % self._typical < header + size:

@@ -17,7 +17,7 @@ _BOUND = re.compile(r"\s*(?P<metric>.+?)\s*(?P<operator>[<>]=?)\s*(?P<value>[-+]
 
 
 @dataclass(frozen=True, slots=True)
-class Bound:
+class ScoreBound:
     metric: str
     operator: str
     value: str
@@ -29,21 +29,21 @@ class Bound:
         return bool(_OPERATORS[self.operator](score, float(self.value)))
 
 
-def read_bounds(text: str) -> list[Bound]:
+def read_bounds(text: str) -> list[ScoreBound]:
     """Read bounds that are separated by commas. Raises Invalid."""
     found, start = [], 0
     while start < len(text):
         match = _BOUND.match(text, start)
         if match is None:
             raise Invalid(f"{text[start:][:100]!r} is not a bound: write f1>=0.9, with one of {' '.join(_OPERATORS)}")
-        found.append(_checked(Bound(match["metric"], match["operator"], match["value"])))
+        found.append(_checked(ScoreBound(match["metric"], match["operator"], match["value"])))
         start = match.end()
     if len(found) > MAX_CONDITIONS:
         raise Invalid(f"where has {len(found)} parts: at most {MAX_CONDITIONS} are supported")
     return found
 
 
-def _checked(bound: Bound) -> Bound:
+def _checked(bound: ScoreBound) -> ScoreBound:
     check_metric(bound.metric)
     try:
         value = float(bound.value)

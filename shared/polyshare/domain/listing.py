@@ -32,7 +32,7 @@ _Sha256 = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{64}\Z")]
 T = TypeVar("T")
 
 
-class Listed(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
+class ListedFile(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """A file. If it is in a pack, `offset` is where its bytes begin there."""
 
     path: str
@@ -43,7 +43,7 @@ class Listed(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     offset: Annotated[int, msgspec.Meta(ge=0, le=2**40)] = 0
 
     @classmethod
-    def of(cls, entry: Entry) -> Listed:
+    def of(cls, entry: Entry) -> ListedFile:
         return cls(entry.path, entry.size, entry.digest.sha256.hex(), entry.digest.parts_root.hex())
 
     @property
@@ -69,28 +69,28 @@ class Dropped(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     digest: str = ""
 
 
-class Listing:
+class FileList:
     """The files of an asset, sorted by path. It can be iterated many times, and is checked each time."""
 
-    def __init__(self, files: Callable[[], Iterator[Listed]]) -> None:
+    def __init__(self, files: Callable[[], Iterator[ListedFile]]) -> None:
         self._files = files
 
     @classmethod
-    def of(cls, manifest: Manifest) -> Listing:
+    def of(cls, manifest: Manifest) -> FileList:
         """The files of a manifest without packs."""
-        return cls(lambda: map(Listed.of, manifest.entries))
+        return cls(lambda: map(ListedFile.of, manifest.entries))
 
     @classmethod
-    def read(cls, file: BinaryIO) -> Listing:
+    def read(cls, file: BinaryIO) -> FileList:
         """A list in the form that `write` has, in a file that stays open."""
 
-        def files() -> Iterator[Listed]:
+        def files() -> Iterator[ListedFile]:
             file.seek(0)
             return _read(file)
 
         return cls(files)
 
-    def __iter__(self) -> Iterator[Listed]:
+    def __iter__(self) -> Iterator[ListedFile]:
         return self._files()
 
     @property
@@ -98,11 +98,11 @@ class Listing:
         return root(file.leaf for file in self)
 
 
-def write(files: Iterable[Listed | Dropped], target: BinaryIO) -> None:
+def write(files: Iterable[ListedFile | Dropped], target: BinaryIO) -> None:
     """Write a list of files. The same files give the same bytes."""
     encode = msgspec.json.Encoder().encode_lines
     with gzip.GzipFile("", "wb", 1, target, mtime=0) as text:
-        batch: list[Listed | Dropped] = []
+        batch: list[ListedFile | Dropped] = []
         for file in files:
             batch.append(file)
             if len(batch) == 1000:
@@ -140,10 +140,10 @@ def _unzipped(file: BinaryIO) -> Iterator[bytes]:
         raise EOFError("it has more bytes than the list")
 
 
-def _read(file: BinaryIO) -> Iterator[Listed]:
+def _read(file: BinaryIO) -> Iterator[ListedFile]:
     """Raises Invalid for anything but a sorted list of files with safe paths."""
     before = ""
-    for listed in read(file, Listed):
+    for listed in read(file, ListedFile):
         if listed.path <= before:
             raise Invalid(f"{LIST} is not sorted, or repeats a path: {listed.path[:200]!r}")
         before = check_path(listed.path)
@@ -168,7 +168,7 @@ class Contents:
     size: int
 
     @classmethod
-    def of(cls, manifest: Manifest, listing: Listing) -> Contents:
+    def of(cls, manifest: Manifest, listing: FileList) -> Contents:
         """Raises Invalid or Mismatch unless the list has exactly the manifest's packs and other files."""
         together, count, size = Together(), 0, 0
 
@@ -184,7 +184,7 @@ class Contents:
         return cls(found, count, size)
 
 
-def _checked(manifest: Manifest, listing: Listing) -> Iterator[tuple[Listed, bytes]]:
+def _checked(manifest: Manifest, listing: FileList) -> Iterator[tuple[ListedFile, bytes]]:
     """The listed files and their leaves. Raises Mismatch at the end if they are not those of the manifest."""
     absent = {entry.path: entry.digest for entry in manifest.entries if entry.path != LIST}
     number, members = -1, hashlib.sha256()

@@ -15,7 +15,7 @@ def is_waiting_line(tail: str) -> bool:
     return tail.startswith(_WAITING)
 
 
-class Follower:
+class LogFollower:
     """Finds the new lines in each view of a log's end."""
 
     def __init__(self) -> None:

@@ -18,7 +18,7 @@ from polyshare.disk.hashing import hash_file
 from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid, Mismatch
 from polyshare.hardware.providers import Target
-from polyshare.hardware.run import LIMITS, Node, Report, Workbench, plain, program_options, read_certificate
+from polyshare.hardware.run import LIMITS, Node, RunReport, Workbench, plain, program_options, read_certificate
 from polyshare.sandbox import environment
 from polyshare.sandbox import run as sandbox
 from polyshare.sandbox.limits import Limits
@@ -64,7 +64,7 @@ class Conformance:
         return "; ".join([inputs, f"outputs differ by at most {largest:.2g}", *self.reasons])[:1000]
 
 
-class _Conformed(Report, frozen=True):
+class _Conformed(RunReport, frozen=True):
     runtime: str
     nodes: list[Node]
     milliseconds: dict[str, float]

@@ -33,14 +33,14 @@ class NotRun(PolyshareError):
 
 
 @dataclass(frozen=True, slots=True)
-class InputFile:
+class InputPath:
     """A file or folder with values for one input by name, or with name "" for several inputs."""
 
     name: str
     path: Path
 
 
-class Report(msgspec.Struct, frozen=True):
+class RunReport(msgspec.Struct, frozen=True):
     """Reported by a run of an untrusted model: control characters, which a terminal would obey, are replaced."""
 
     def __post_init__(self) -> None:
@@ -54,13 +54,13 @@ class Report(msgspec.Struct, frozen=True):
                 msgspec.structs.force_setattr(self, name, [{plain(k): plain(v) for k, v in d.items()} for d in value])
 
 
-class Node(Report, frozen=True):
+class Node(RunReport, frozen=True):
     provider: str
     name: str
     operator: str
 
 
-class OutputPreview(Report, frozen=True):
+class OutputPreview(RunReport, frozen=True):
     """An output; `values` has its first values as text."""
 
     name: str
@@ -69,7 +69,7 @@ class OutputPreview(Report, frozen=True):
     values: list[str]
 
 
-class RunResult(Report, frozen=True):
+class RunResult(RunReport, frozen=True):
     """The provider of each node, the times, and the outputs."""
 
     runtime: str
@@ -83,7 +83,7 @@ class RunResult(Report, frozen=True):
 
 def run(
     model: Path,
-    inputs: Sequence[InputFile],
+    inputs: Sequence[InputPath],
     target: Target,
     *,
     cache: Path,
@@ -117,7 +117,7 @@ def run(
 
 def request(
     model: Path,
-    files: Sequence[tuple[InputFile, str]],
+    files: Sequence[tuple[InputPath, str]],
     output: Path | None,
     parameters: Mapping[str, str],
     keep: Sequence[str],

@@ -11,7 +11,7 @@ from pathlib import Path
 from polyshare.domain import decoding
 from polyshare.errors import Unavailable
 from polyshare.hardware.providers import Target
-from polyshare.hardware.run import InputFile, NotRun, RunResult, deliver, request
+from polyshare.hardware.run import InputPath, NotRun, RunResult, deliver, request
 from polyshare.sandbox.run import Overloaded
 
 
@@ -36,7 +36,7 @@ def reason(target: Target, cache: Path) -> str | None:
 
 def run(
     model: Path,
-    inputs: Sequence[InputFile],
+    inputs: Sequence[InputPath],
     target: Target,
     *,
     output: Path | None = None,
@@ -49,7 +49,7 @@ def run(
     from polyshare.inference import Refused, running, session
 
     asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep)
-    where = session.Target(target.provider.execution, target.options, target.allow_cpu)
+    where = session.ProviderChoice(target.provider.execution, target.options, target.allow_cpu)
     with tempfile.TemporaryDirectory(prefix="polyshare-run-") as name:
         try:
             found = running.run(session.ObservedSession(model, where, Path(name)), asked, Path(name))

@@ -21,7 +21,7 @@ from polyshare.data import encoding
 from polyshare.data.cells import times, words
 from polyshare.data.inputs import EXACT_FLOATS, Reader
 from polyshare.data.options import Options
-from polyshare.data.report import Refused, Report
+from polyshare.data.report import ReadingReport, Refused
 from polyshare.data.table import Table
 from polyshare.inference.objects import TABLE
 from polyshare.inference.tensors import Tensor, fitted
@@ -76,7 +76,7 @@ class FastPath:
         """Let the reader match the names. None if they are unusual, or if the model needs the table."""
         if not all(type(name) is str and name.isprintable() and name and name == name.strip() for name in names):
             return None
-        reader = replace(self._reader, report=Report())
+        reader = replace(self._reader, report=ReadingReport())
         try:
             sources = reader.sources(Table(TABLE, dict.fromkeys(names), np.zeros(0)))
             if sources is None:

@@ -11,7 +11,7 @@ from polyshare.data import layout
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader, takes_images
-from polyshare.data.report import Refused, Report, Topic, listed
+from polyshare.data.report import ReadingReport, Refused, Topic, listed
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Given:
         found = layout.chosen(self.files, reader.options)
         if len(found) > 1 and not reader.options.files:
             images = [one for one in found if one.suffix in layout.IMAGES and takes_images(reader.inputs)]
-            tables = {one for files in layout.tables(found, Report()).values() for one in files}
+            tables = {one for files in layout.tables(found, ReadingReport()).values() for one in files}
             found = images or [one for one in found if one in tables or one.suffix == ".npy"]
         if not found:
             raise Refused(f"{self.name} has no files that the model takes")

@@ -12,7 +12,7 @@ import numpy as np
 from polyshare.data.conventions import Conventions
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader, Values, first_nan
-from polyshare.data.report import Refused, Report
+from polyshare.data.report import ReadingReport, Refused
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
 from polyshare.inference.answers import Batch, joined
@@ -45,7 +45,7 @@ class Network:
         is_int8 = rules.get("reduced") == "int8" and self._can_split
         self._runs_single_rows = is_int8 or all(one.shape[:1] == (1,) for one in tensors)
 
-    def reader(self, report: Report, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
+    def reader(self, report: ReadingReport, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
         ranges = self._rules.get("ranges") or {}
         described = [
             {**one._asdict(), "shape": list(one.shape), "range": ranges.get(one.name)} for one in self.inputs.values()
@@ -185,7 +185,7 @@ class Network:
     def _length(self, values: Values) -> int:
         return max((len(np.atleast_1d(self._fitted(values, name))) for name in values.arrays), default=0)
 
-    def _note_batches(self, report: Report) -> None:
+    def _note_batches(self, report: ReadingReport) -> None:
         if not self._rules:  # a certificate shows that batches don't change the answers
             report.notice("the rows ran in several batches: pass an array if the model must see all of them at once")
 

@@ -17,7 +17,7 @@ import pyarrow as pa
 
 from polyshare.data.files import records
 from polyshare.data.files.sources import Source, naming
-from polyshare.data.report import Refused, Report, listed
+from polyshare.data.report import ReadingReport, Refused, listed
 from polyshare.data.table import Table
 from polyshare.inference.tensors import Tensor
 
@@ -45,7 +45,7 @@ def is_sequence(data: Any) -> bool:
     return not isinstance(data, _SCALARS) and hasattr(data, "__array__") and np.ndim(data) > 0
 
 
-def frame(data: Any, report: Report) -> Table | None:
+def frame(data: Any, report: ReadingReport) -> Table | None:
     """A frame of pandas or polars, or a table of Arrow; None for other objects."""
     with naming(TABLE):
         if is_pandas(data):
@@ -60,7 +60,7 @@ def frame(data: Any, report: Report) -> Table | None:
     return table
 
 
-def table(data: Mapping[Any, Any] | Sequence[Any], report: Report) -> Table:
+def table(data: Mapping[Any, Any] | Sequence[Any], report: ReadingReport) -> Table:
     """One row, a list of rows or a dict of columns, with the meaning that they have in a JSON file."""
     with naming(TABLE):
         if isinstance(data, Mapping) and _are_typed_columns(data):
@@ -69,7 +69,7 @@ def table(data: Mapping[Any, Any] | Sequence[Any], report: Report) -> Table:
         return records.of_document(TABLE, _plain(data, ()), report)
 
 
-def headerless(rows: Any, report: Report) -> Table:
+def headerless(rows: Any, report: ReadingReport) -> Table:
     """Rows that are lists of cells."""
     if isinstance(rows, np.ndarray) and rows.ndim == 2:
         return replace(table({str(at): cells for at, cells in enumerate(rows.T)}, report), has_header=False)

@@ -13,7 +13,7 @@ import numpy as np
 
 from polyshare.data import encoding
 from polyshare.data.inputs import Reader, Values, first_nan, takes_images
-from polyshare.data.report import Refused, Report, Totals
+from polyshare.data.report import ReadingReport, Refused, Totals
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
 from polyshare.inference import objects
@@ -23,7 +23,7 @@ from polyshare.inference.files import Given
 from polyshare.inference.network import Network
 from polyshare.inference.pretrained import media
 from polyshare.inference.pretrained.model import Pretrained
-from polyshare.inference.session import CPU, Session, Target
+from polyshare.inference.session import CPU, ProviderChoice, Session
 from polyshare.inference.tensors import Tensor, describe, fitted
 
 _TRIAL_SIZE, _TRIAL_PIXELS = 8, 224  # for an axis of any size
@@ -53,7 +53,7 @@ class Predictor:
         allow_cpu: bool = False,
         threads: int | None = None,
     ) -> None:
-        self._set_up(Session(model, Target(provider, options, allow_cpu, threads)), rules)
+        self._set_up(Session(model, ProviderChoice(provider, options, allow_cpu, threads)), rules)
 
     @classmethod
     def of_session(cls, session: Session, rules: Rules) -> Self:
@@ -86,7 +86,7 @@ class Predictor:
     def stream(
         self,
         given: Sequence[Given],
-        report: Report,
+        report: ReadingReport,
         parameters: Mapping[str, str],
         *,
         by_token: bool = False,
@@ -102,13 +102,13 @@ class Predictor:
         samples = media.stream(files, self._pretrained.preprocessor, report, parameters, originals=originals)
         return self._pretrained.answer(samples, report, by_token=by_token)
 
-    def stream_table(self, table: Table, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def stream_table(self, table: Table, report: ReadingReport, parameters: Mapping[str, str]) -> Iterator[Batch]:
         """Answer a table that has been read, batch by batch."""
         if self._pretrained is None:
             return self._network.of_table(table, self._network.reader(report, parameters))
         return self._pretrained.answer(media.of_table(table, self._pretrained.preprocessor, report, parameters), report)
 
-    def reader(self, report: Report, parameters: Mapping[str, str]) -> Reader:
+    def reader(self, report: ReadingReport, parameters: Mapping[str, str]) -> Reader:
         """The reader of files for this model, with the options of its training."""
         return self._network.reader(report, parameters)
 
@@ -120,7 +120,7 @@ class Predictor:
             feed = {one.name: self._made_up(one) for one in self.inputs}
         return Answers(self._network.run(feed), [], self.classes, targets=self.targets)
 
-    def notices(self, report: Report) -> list[str]:
+    def notices(self, report: ReadingReport) -> list[str]:
         """The lines of a report, and those that hold for every answer of this model."""
         return report.text() + self._constant_notices
 
@@ -134,7 +134,7 @@ class Predictor:
             self._constant_notices.append(
                 f"notice: this is a smaller model in {dtype}; its certificate states the loss"
             )
-        reader = self._network.reader(Report(), {})
+        reader = self._network.reader(ReadingReport(), {})
         self._fast_path = FastPath(reader, session.inputs)
         self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
         self.targets = list(rules.get("targets") or [])
@@ -146,14 +146,14 @@ class Predictor:
         if takes_images(reader.inputs):
             self.takes = "images"
 
-    def _collect(self, batches: Iterator[Batch], report: Report) -> Answers:
+    def _collect(self, batches: Iterator[Batch], report: ReadingReport) -> Answers:
         try:
             outputs = joined([batch.outputs for batch in batches])
         except MemoryError as error:
             raise Refused("the input needs more memory than there is: pass fewer rows at a time") from error
         return Answers(outputs, self.notices(report), self.classes, targets=self.targets)
 
-    def _batches(self, data: Any, report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _batches(self, data: Any, report: ReadingReport, parameters: Mapping[str, str]) -> Iterator[Batch]:
         """Answer a path, a frame, a dict or a sequence. Any other object is a sequence of one item."""
         if isinstance(data, os.PathLike):
             return self.stream([Given.at(Path(data))], report, parameters)
@@ -172,7 +172,9 @@ class Predictor:
             return False
         return all(name in data.index for name in self.columns)
 
-    def _of_items(self, items: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _of_items(
+        self, items: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
+    ) -> Iterator[Batch]:
         """Answer a list, an array or a series. Its first item decides what all items are."""
         if not len(items):
             raise Refused(f"{objects.TABLE} has no rows")
@@ -188,7 +190,7 @@ class Predictor:
         return self._of_cells(items, report, parameters)
 
     def _of_fields(
-        self, data: Mapping[object, object] | list[object], report: Report, parameters: Mapping[str, str]
+        self, data: Mapping[object, object] | list[object], report: ReadingReport, parameters: Mapping[str, str]
     ) -> Iterator[Batch]:
         """Answer a dict, or a list of them."""
         if (arrays := objects.arrays(data, self.inputs, self.columns)) is not None:
@@ -198,20 +200,26 @@ class Predictor:
     def _of_arrays(self, arrays: dict[str, np.ndarray]) -> Iterator[Batch]:
         yield self._network.answer([("the array", Values(arrays))])
 
-    def _of_media(self, samples: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _of_media(
+        self, samples: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
+    ) -> Iterator[Batch]:
         takes = self._pretrained.takes if self._pretrained else [self.takes.removesuffix("s")]
         if "image" not in takes and "sound" not in takes:
             raise Refused(f"the model takes {self.takes}, not images or bytes")
         files = objects.media(samples, ".png" if "image" in takes else ".wav")
         return self.stream([Given("the samples", files)], report, parameters)
 
-    def _of_texts(self, items: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _of_texts(
+        self, items: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
+    ) -> Iterator[Batch]:
         """Answer texts, or pairs of texts, with a pretrained model."""
         rows = [[text] for text in items] if _is_flat(items) else list(items)
         table = objects.headerless(rows, report)
         return self.stream_table(table, report, {"text": ",".join(table.columns), **parameters})
 
-    def _of_cells(self, items: Collection[object], report: Report, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def _of_cells(
+        self, items: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
+    ) -> Iterator[Batch]:
         """Answer cells without names: several rows, the model's only column, or one row."""
         if not self.columns:
             raise Refused(f"pass a dict with an array for each input of the model: {describe(self.inputs)}")

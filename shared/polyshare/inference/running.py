@@ -67,7 +67,7 @@ class _Summary:
         self.outputs: dict[str, dict[str, Any]] = {}
         self.shown: list[dict[str, str]] = []
 
-    def watch(self, batches: Iterable[Batch]) -> Iterator[saving.Rows]:
+    def watch(self, batches: Iterable[Batch]) -> Iterator[saving.AnswerRows]:
         """Pass the batches on with their leading columns."""
         origins = None
         for batch in batches:
@@ -76,7 +76,7 @@ class _Summary:
             own, kept = _origins(batch, answers), self._kept(batch, answers)
             origins = list(own) if origins is None else origins
             leading = {unused_name(name, kept): own.get(name, pa.nulls(len(answers))) for name in origins}
-            rows = saving.Rows(answers, leading | kept)
+            rows = saving.AnswerRows(answers, leading | kept)
             self.seconds += batch.seconds
             for name, array in batch.outputs.items():
                 self._add(name, array)
@@ -115,7 +115,7 @@ def _origins(batch: Batch, answers: Answers) -> dict[str, Any]:
     return {name: column for name, column in found.items() if _has_rows(answers, len(column))}
 
 
-def _shown(rows: saving.Rows, texts: Sequence[str], kept: dict[str, Any], count: int) -> list[dict[str, str]]:
+def _shown(rows: saving.AnswerRows, texts: Sequence[str], kept: dict[str, Any], count: int) -> list[dict[str, str]]:
     """The first rows in words. There are none if no output fits in a few cells."""
     if not rows.answers.has_rows:
         return []
@@ -124,7 +124,7 @@ def _shown(rows: saving.Rows, texts: Sequence[str], kept: dict[str, Any], count:
     if not narrow:
         return []
     leading = {"input": np.array(list(map(_abridged, texts[:count])))} | kept if texts else rows.leading
-    first = saving.Rows(replace(rows.answers, outputs=narrow), {k: v[:count] for k, v in leading.items()})
+    first = saving.AnswerRows(replace(rows.answers, outputs=narrow), {k: v[:count] for k, v in leading.items()})
     columns = {name: _cells(column) for name, column in first.columns().items()}
     return [dict(zip(columns, cells, strict=True)) for cells in zip(*columns.values(), strict=True)]
 

@@ -25,7 +25,7 @@ _JSON_TYPES = {frozenset([int]): pa.int64(), frozenset([bool]): pa.bool_()} | di
 
 
 @dataclass(frozen=True)
-class Rows:
+class AnswerRows:
     """Answers, and the columns that go before them: the file and line of each row, and cells of the input.
 
     Such a column is an array of Arrow, or one of numpy with values of JSON.
@@ -45,7 +45,7 @@ class Rows:
         return found
 
 
-def save(path: Path, batches: Iterable[Rows]) -> None:
+def save(path: Path, batches: Iterable[AnswerRows]) -> None:
     """The suffix chooses the format. Raises Refused if the outputs don't fit in it."""
     {".csv": _csv, ".jsonl": _json_lines, ".parquet": _parquet, ".npz": _arrays}[path.suffix](path, batches)
 
@@ -59,7 +59,7 @@ def as_texts(column: Any) -> list[str]:
     return list(map(_as_text, _values(column)))
 
 
-def _csv(path: Path, batches: Iterable[Rows]) -> None:
+def _csv(path: Path, batches: Iterable[AnswerRows]) -> None:
     with path.open("w", newline="", encoding="utf-8") as file:
         writer = csv.writer(file)
         for number, columns in enumerate(_tables(batches)):
@@ -68,7 +68,7 @@ def _csv(path: Path, batches: Iterable[Rows]) -> None:
             writer.writerows(zip(*map(_csv_cells, columns.values()), strict=True))
 
 
-def _json_lines(path: Path, batches: Iterable[Rows]) -> None:
+def _json_lines(path: Path, batches: Iterable[AnswerRows]) -> None:
     encode = json.JSONEncoder(ensure_ascii=False, default=str).encode
     with path.open("w", encoding="utf-8", newline="") as file:
         for rows in batches:
@@ -79,7 +79,7 @@ def _json_lines(path: Path, batches: Iterable[Rows]) -> None:
                 file.write(encode(dict(zip(names, [*cells, *record.values()], strict=True))) + "\n")
 
 
-def _parquet(path: Path, batches: Iterable[Rows]) -> None:
+def _parquet(path: Path, batches: Iterable[AnswerRows]) -> None:
     import pyarrow.parquet  # late: it is slow to import, and only this format needs it
 
     tables = _tables(batches)
@@ -91,13 +91,13 @@ def _parquet(path: Path, batches: Iterable[Rows]) -> None:
             writer.write_table(pa.table(arrays, schema=first.schema))
 
 
-def _arrays(path: Path, batches: Iterable[Rows]) -> None:
+def _arrays(path: Path, batches: Iterable[AnswerRows]) -> None:
     arrays: dict[str, Any] = joined([rows.answers.outputs for rows in batches])
     with path.open("wb") as file:
         np.savez(file, **arrays)
 
 
-def _tables(batches: Iterable[Rows]) -> Iterator[dict[str, Any]]:
+def _tables(batches: Iterable[AnswerRows]) -> Iterator[dict[str, Any]]:
     """The columns of each batch, which must be the same."""
     names = None
     for rows in batches:

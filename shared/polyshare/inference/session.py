@@ -31,7 +31,7 @@ class RunFailed(Refused):
 
 
 @dataclass(frozen=True)
-class Target:
+class ProviderChoice:
     """An execution provider by ONNX Runtime's name, its options, and whether other nodes may run on the CPU."""
 
     provider: str = CPU
@@ -43,7 +43,7 @@ class Target:
 class Session:
     """A model in ONNX Runtime. Several threads can run it at once."""
 
-    def __init__(self, path: Path, target: Target) -> None:
+    def __init__(self, path: Path, target: ProviderChoice) -> None:
         """Raises Refused if the provider is not in this build or can't start here, or does not support some nodes."""
         there = providers()
         if target.provider not in there:
@@ -115,7 +115,7 @@ class Session:
 class ObservedSession(Session):
     """A session for one thread, which reports where its nodes run and how long they take."""
 
-    def __init__(self, path: Path, target: Target, scratch: Path, content: bytes | None = None) -> None:
+    def __init__(self, path: Path, target: ProviderChoice, scratch: Path, content: bytes | None = None) -> None:
         """The profile is written to the folder `scratch`. `content` replaces the file's bytes."""
         self._scratch, self._content = scratch, content
         self._profiled: dict[str, float] | None = None

@@ -36,7 +36,7 @@ _LONGEST_VARIABLE = 100_000  # bytes; the limit of Linux is 128 KiB
 
 
 @dataclass(frozen=True, slots=True)
-class Layout:
+class JobFolders:
     """A job's folders on the host."""
 
     work: Path
@@ -95,7 +95,7 @@ class Invocation:
 
 
 def training(
-    environment: Prepared, layout: Layout, invocation: Invocation, channels: list[str], limits: Limits, log: Path
+    environment: Prepared, layout: JobFolders, invocation: Invocation, channels: list[str], limits: Limits, log: Path
 ) -> Run:
     """Set up the run of a training whose inputs are in `layout`. Raises Invalid."""
     parameters, program = invocation.parameters, invocation.program
@@ -114,7 +114,7 @@ def training(
     return with_packages(run, layout)
 
 
-def with_packages(run: Run, layout: Layout) -> Run:
+def with_packages(run: Run, layout: JobFolders) -> Run:
     """A run that first installs the job's packages, if it has any. Raises Invalid for an image."""
     if not layout.has_packages:
         return run
@@ -123,14 +123,14 @@ def with_packages(run: Run, layout: Layout) -> Run:
     return _launched(run, layout, *run.command)
 
 
-def _launched(run: Run, layout: Layout, *arguments: str) -> Run:
+def _launched(run: Run, layout: JobFolders, *arguments: str) -> Run:
     more = [Mount(layout.work / "launcher", _LAUNCHER)]
     if layout.has_packages:
         more.append(Mount(layout.channel(PACKAGES), install.WHEELS))
     return replace(run, command=("python", "-c", _LAUNCH, *arguments), mounts=(*run.mounts, *more))
 
 
-def write_config(layout: Layout, parameters: Mapping[str, Any], channels: list[str]) -> None:
+def write_config(layout: JobFolders, parameters: Mapping[str, Any], channels: list[str]) -> None:
     """Write the three documents of /opt/ml/input/config."""
     documents = {
         "hyperparameters": {name: _as_text(value) for name, value in parameters.items()},
@@ -144,7 +144,7 @@ def write_config(layout: Layout, parameters: Mapping[str, Any], channels: list[s
         (layout.config / f"{name}.json").write_text(json.dumps(document, sort_keys=True), "utf-8")
 
 
-def mounts(layout: Layout, channels: list[str]) -> tuple[Mount, ...]:
+def mounts(layout: JobFolders, channels: list[str]) -> tuple[Mount, ...]:
     """The mounts below /opt/ml."""
     found = [Mount(layout.config, f"{ROOT}/input/config")]
     found += [Mount(layout.channel(name), f"{ROOT}/input/data/{name}") for name in channels]
@@ -154,7 +154,7 @@ def mounts(layout: Layout, channels: list[str]) -> tuple[Mount, ...]:
     return (*found, *(Mount(host, inside, writable=True) for inside, host in writable.items()))
 
 
-def command(environment: Prepared, layout: Layout, program: str | None) -> tuple[str, ...]:
+def command(environment: Prepared, layout: JobFolders, program: str | None) -> tuple[str, ...]:
     """The command: an image's entry point with `train`, a program of the source, or the environment's own trainer."""
     if environment.reference.startswith("oci:"):
         return ("train",)

@@ -17,7 +17,7 @@ from polyshare.domain.metrics import as_field
 from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE, SEEN_ROWS
 from polyshare.errors import Invalid, printable
 from polyshare.hardware.run import read_certificate
-from polyshare.jobs.contract import Layout
+from polyshare.jobs.contract import JobFolders
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run
 from polyshare.translation import untrusted_files
@@ -28,14 +28,14 @@ _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
 _MOST_WARNINGS, _LONGEST_TEXT = 8, 300
 
 
-class Failure(msgspec.Struct, frozen=True):
+class FailureFile(msgspec.Struct, frozen=True):
     """The file failure.json. The message can quote the data; the problem is one of a few words."""
 
     problem: str
     message: str
 
 
-def run_of(environment: Prepared, layout: Layout, options: Mapping[str, Any], limits: Limits, log: Path) -> Run:
+def run_of(environment: Prepared, layout: JobFolders, options: Mapping[str, Any], limits: Limits, log: Path) -> Run:
     """Set up the run. `options` has `parameters` and the OPTIONS. Raises Invalid."""
     rules = read_certificate(layout.channel(TRANSLATION) / "certificate.json").rules()
     chosen = {name: options[name] for name in ("parameters", *OPTIONS)}
@@ -50,17 +50,17 @@ def run_of(environment: Prepared, layout: Layout, options: Mapping[str, Any], li
     return Run(environment, tuple(command), tuple(mounts), REPEATABLE, limits, log)
 
 
-def failure_of(layout: Layout, finished: Finished) -> Failure:
+def failure_of(layout: JobFolders, finished: Finished) -> FailureFile:
     """Why a run did not succeed."""
     if finished.status != "failed":
-        return Failure("limit", f"the evaluation was stopped ({finished.status}): {finished.reason}")
+        return FailureFile("limit", f"the evaluation was stopped ({finished.status}): {finished.reason}")
     with suppress(Invalid):
-        found = untrusted_files.decode(layout.output / "failure.json", MAX_BYTES, Failure)
-        return Failure(printable(found.problem[:20]), printable(found.message))
-    return Failure("model", f"the evaluation ended without a result: {finished.reason}")
+        found = untrusted_files.decode(layout.output / "failure.json", MAX_BYTES, FailureFile)
+        return FailureFile(printable(found.problem[:20]), printable(found.message))
+    return FailureFile("model", f"the evaluation ended without a result: {finished.reason}")
 
 
-def keep_result(layout: Layout) -> dict[str, Scalar]:
+def keep_result(layout: JobFolders) -> dict[str, Scalar]:
     """Copy the result of a successful run to the folder `layout.model`, and return its metadata. Raises Invalid."""
     kept = untrusted_files.copy(layout.output / FILE, layout.model / FILE, MAX_BYTES)
     scoring = untrusted_files.decode(kept, MAX_BYTES, Scoring)

@@ -16,12 +16,12 @@ from typing import Any, TypeVar
 
 from polyshare.domain.channels import channel_files, shadowed
 from polyshare.domain.hashing import part_count, part_range
-from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.manifest import LIST, Entry, Manifest, pack_path
 from polyshare.errors import Mismatch
 from polyshare.jobs import outputs, results
-from polyshare.jobs.contract import Layout
-from polyshare.jobs.remote import MOST_URLS, Remote, Signed
+from polyshare.jobs.contract import JobFolders
+from polyshare.jobs.remote import MOST_URLS, JobUrl, Remote
 from polyshare.transport.pool import Transfers, batches
 
 _AT_ONCE = 4  # transfers
@@ -32,7 +32,7 @@ R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
+class FilePart:
     file: int  # index
     number: int
     start: int
@@ -42,7 +42,7 @@ class Part:
 def fetch(remote: Remote, files: Sequence[tuple[str, Entry, Path]]) -> None:
     """Download each (channel, entry) to its path. Raises Mismatch if a digest is wrong."""
 
-    def get(part: Part, signed: Signed) -> bytes:
+    def get(part: FilePart, signed: JobUrl) -> bytes:
         channel, entry, path = files[part.file]
         data = remote.read(signed, part.start, part.length, entry.size, entry.path)
         if hashlib.sha256(data).digest() != entry.parts[part.number - 1]:
@@ -53,7 +53,7 @@ def fetch(remote: Remote, files: Sequence[tuple[str, Entry, Path]]) -> None:
 
     names = [(channel, entry.path) for channel, entry, _ in files]
 
-    def download(batch: list[Part]) -> list[bytes]:
+    def download(batch: list[FilePart]) -> list[bytes]:
         return each(get, batch, input_urls(remote, batch, names))
 
     whole = {index: hashlib.sha256() for index, (_, entry, _) in enumerate(files) if entry.digest.parts > 1}
@@ -67,7 +67,9 @@ def fetch(remote: Remote, files: Sequence[tuple[str, Entry, Path]]) -> None:
             raise Mismatch(f"input {channel}/{entry.path} does not match its registered digest")
 
 
-def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Manifest, layout: Layout) -> list[str]:
+def fetch_packed(
+    remote: Remote, role: str, roles: Collection[str], manifest: Manifest, layout: JobFolders
+) -> list[str]:
     """Download an input whose small files are in packs, see `domain.listing`. Returns its channels.
 
     `roles` are those of all the job's inputs. Raises Mismatch if a digest is wrong.
@@ -78,7 +80,7 @@ def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Ma
     alone: list[tuple[str, Entry, Path]] = []
     channels: dict[str, None] = {}
 
-    def packed(listing: Listing) -> Iterator[tuple[str, Path, Listed]]:
+    def packed(listing: FileList) -> Iterator[tuple[str, Path, ListedFile]]:
         if role == "dataset":
             results.note_shadowed(layout, shadowed(listing, lambda file: file.path))
         for channel, path, file in channel_files(role, listing, lambda file: file.path, roles):
@@ -88,7 +90,7 @@ def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Ma
             else:
                 yield pack_path(file.pack), folder(channel) / path, file
 
-    def unpack(pack: str, files: Sequence[tuple[str, Path, Listed]], signed: Signed) -> None:
+    def unpack(pack: str, files: Sequence[tuple[str, Path, ListedFile]], signed: JobUrl) -> None:
         size = entries[pack].size
         data = remote.read(signed, 0, size, size, pack)
         for _, path, file in files:
@@ -97,11 +99,11 @@ def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Ma
                 raise Mismatch(f"input {role}/{file.path} does not match its registered digest")
             _write(path, content, 0)
 
-    def download(batch: Mapping[str, Sequence[tuple[str, Path, Listed]]]) -> None:
+    def download(batch: Mapping[str, Sequence[tuple[str, Path, ListedFile]]]) -> None:
         each(unpack, batch.keys(), batch.values(), remote.inputs([(role, pack) for pack in batch]))
 
     with (work / LIST).open("rb") as text:
-        packs = groupby(packed(Listing.read(text)), lambda item: item[0])
+        packs = groupby(packed(FileList.read(text)), lambda item: item[0])
         while batch := {pack: list(files) for pack, files in islice(packs, _AT_ONCE)}:
             remote.retry(partial(download, batch))
     fetch(remote, alone)
@@ -109,20 +111,20 @@ def fetch_packed(remote: Remote, role: str, roles: Collection[str], manifest: Ma
     return list(channels)
 
 
-def publish(remote: Remote, folder: Path, found: Sequence[outputs.Output], entries: Sequence[Entry]) -> None:
+def publish(remote: Remote, folder: Path, found: Sequence[outputs.OutputFile], entries: Sequence[Entry]) -> None:
     """Upload collected and hashed outputs. Equal files of one part share a blob, so only one of them is sent."""
     by_path = {output.path: output for output in found}
     distinct = {entry.digest: entry for entry in entries if entry.digest.parts == 1}
     entries = [*distinct.values(), *(entry for entry in entries if entry.digest.parts > 1)]
 
-    def put(part: Part, signed: Signed | None) -> None:
+    def put(part: FilePart, signed: JobUrl | None) -> None:
         entry = entries[part.file]
         if signed is not None:
             with outputs.opened(folder, by_path[entry.path]) as fd:
                 data = _read(fd, part)
             remote.write(signed, data, entry.path)
 
-    def upload(batch: list[Part]) -> None:
+    def upload(batch: list[FilePart]) -> None:
         files = [(entries[part.file], part) for part in batch]
         wanted = [
             _to_request(entry.path, entry.size, part.number, entry.parts[part.number - 1]) for entry, part in files
@@ -148,10 +150,10 @@ def _write(path: Path, data: bytes, start: int) -> None:
         os.close(fd)
 
 
-def part_batches(sizes: Iterable[int]) -> Iterator[list[Part]]:
+def part_batches(sizes: Iterable[int]) -> Iterator[list[FilePart]]:
     """The parts of files of these sizes, in batches that fit in memory."""
     parts = (
-        Part(index, number, *part_range(size, number))
+        FilePart(index, number, *part_range(size, number))
         for index, size in enumerate(sizes)
         for number in range(1, part_count(size) + 1)
     )
@@ -164,7 +166,7 @@ def each(transfer: Callable[..., R], *arguments: Iterable[Any]) -> list[R]:
         return transfers.map(transfer, *arguments)
 
 
-def input_urls(remote: Remote, batch: list[Part], names: Sequence[tuple[str, ...]]) -> list[Signed]:
+def input_urls(remote: Remote, batch: list[FilePart], names: Sequence[tuple[str, ...]]) -> list[JobUrl]:
     """The URL of each part's file. Each file is requested once."""
     wanted = sorted({part.file for part in batch})
     assert len(wanted) <= MOST_URLS
@@ -176,7 +178,7 @@ def _to_request(path: str, size: int, number: int, digest: bytes) -> dict[str, A
     return {"path": path, "size": size, "part": number, "sha256": digest.hex()}
 
 
-def _read(fd: int, part: Part) -> bytes:
+def _read(fd: int, part: FilePart) -> bytes:
     data = bytearray()
     while len(data) < part.length:
         piece = os.pread(fd, part.length - len(data), part.start + len(data))

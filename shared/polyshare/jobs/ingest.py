@@ -16,12 +16,12 @@ from typing import Any
 from polyshare.disk import packs, tar
 from polyshare.disk.hashing import hash_file
 from polyshare.domain.hashing import Hashed, digest_bytes, part_count
-from polyshare.domain.listing import Dropped, Listed, read, write
+from polyshare.domain.listing import Dropped, ListedFile, read, write
 from polyshare.domain.manifest import LIST, Entry
 from polyshare.errors import Mismatch, Unavailable
-from polyshare.jobs.files import Part, each, input_urls, part_batches, publish
+from polyshare.jobs.files import FilePart, each, input_urls, part_batches, publish
 from polyshare.jobs.outputs import output_of
-from polyshare.jobs.remote import Remote, Signed
+from polyshare.jobs.remote import JobUrl, Remote
 
 CHANNEL = "inbox"
 
@@ -62,7 +62,7 @@ class _Copy:
         self._names = [(CHANNEL, file.path, file.etag) for file in files]
         self._sent, self._pack = 0, bytearray()  # packs
 
-    def files(self) -> Iterator[Listed]:
+    def files(self) -> Iterator[ListedFile]:
         """Copy the files and yield them in order."""
         whole, digests = hashlib.sha256(), list[bytes]()
         total, done = sum(file.size for file in self._files), 0
@@ -80,20 +80,20 @@ class _Copy:
                     yield self._add(file.path, data, hashed.digest.sha256)
                 else:
                     self.entries.append(Entry(file.path, hashed.digest, hashed.parts))
-                    yield Listed.of(self.entries[-1])
+                    yield ListedFile.of(self.entries[-1])
             done += sum(part.length for part in batch)
             self._say(f"copied {batch[-1].file + 1:,} of {len(self._files):,} files, {done:,} of {total:,} bytes\n")
         if self.packer is not None:
             self.packer.close()
         self._send_pack()
 
-    def _is_packed(self, part: Part) -> bool:
+    def _is_packed(self, part: FilePart) -> bool:
         return self.packer is not None and self._files[part.file].size <= packs.LARGEST_FILE
 
-    def _move(self, batch: list[Part]) -> list[bytes]:
+    def _move(self, batch: list[FilePart]) -> list[bytes]:
         """Read parts, and store those that don't belong in a pack."""
 
-        def get(part: Part, signed: Signed) -> bytes:
+        def get(part: FilePart, signed: JobUrl) -> bytes:
             file = self._files[part.file]
             return self._remote.read(signed, part.start, part.length, file.size, file.path)
 
@@ -107,7 +107,7 @@ class _Copy:
         self._put(wanted, pieces)
         return data
 
-    def _add(self, path: str, data: bytes, sha256: bytes) -> Listed:
+    def _add(self, path: str, data: bytes, sha256: bytes) -> ListedFile:
         assert self.packer is not None
         file = self.packer.add(path, len(data), sha256)
         if file.pack != self._sent:
@@ -129,7 +129,7 @@ class _Copy:
         self._sent, self._pack = self._sent + 1, bytearray()
 
     def _put(self, wanted: list[dict[str, Any]], pieces: list[bytes]) -> None:
-        def put(one: dict[str, Any], data: bytes, signed: Signed | None) -> None:
+        def put(one: dict[str, Any], data: bytes, signed: JobUrl | None) -> None:
             if signed is not None:
                 self._remote.write(signed, data, one["path"])
 

@@ -33,7 +33,7 @@ _FILE = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 
 
 @dataclass(frozen=True, slots=True)
-class Output:
+class OutputFile:
     """A file to publish. `identity` is (device, inode, modification time) and detects later changes."""
 
     path: str
@@ -46,13 +46,13 @@ class Output:
 class Survey:
     """What can be published of a folder. The folder is complete in `files` unless there are `problems`."""
 
-    files: list[Output] = field(default_factory=list)  # sorted by the bytes of their paths
+    files: list[OutputFile] = field(default_factory=list)  # sorted by the bytes of their paths
     problems: list[str] = field(default_factory=list)
     is_too_large: bool = False
-    renamed: list[Output] = field(default_factory=list)  # because other systems refuse their names
+    renamed: list[OutputFile] = field(default_factory=list)  # because other systems refuse their names
     lost_links: list[str] = field(default_factory=list)  # their paths, each with the reason
 
-    def whole(self, missing: str) -> list[Output]:
+    def whole(self, missing: str) -> list[OutputFile]:
         """The files. Raises Invalid with the first problem, or with `missing` if there are none."""
         if self.problems:
             raise Invalid(self.problems[0])
@@ -86,7 +86,7 @@ def survey(
     return found
 
 
-def manifest(folder: Path, outputs: list[Output]) -> Manifest:
+def manifest(folder: Path, outputs: list[OutputFile]) -> Manifest:
     """Hash outputs. Raises Invalid if one changed."""
     entries: list[Entry] = []
     for start in range(0, len(outputs), _BATCH):
@@ -102,7 +102,7 @@ def manifest(folder: Path, outputs: list[Output]) -> Manifest:
 
 
 @contextmanager
-def opened(folder: Path, output: Output) -> Iterator[int]:
+def opened(folder: Path, output: OutputFile) -> Iterator[int]:
     """Open an output for reading, as a file descriptor."""
     fd = _open(folder, output)
     try:
@@ -111,10 +111,10 @@ def opened(folder: Path, output: Output) -> Iterator[int]:
         os.close(fd)
 
 
-def output_of(folder: Path, path: str) -> Output:
+def output_of(folder: Path, path: str) -> OutputFile:
     """A file that the platform itself wrote."""
     status = (folder / path).stat()
-    return Output(path, status.st_size, _identity(status))
+    return OutputFile(path, status.st_size, _identity(status))
 
 
 def read_small(folder: Path, path: str, most: int = 64 * 1024) -> bytes | None:
@@ -144,7 +144,7 @@ class _Walk:
     """Lists the regular files and the symbolic links of a folder."""
 
     most_files: int
-    files: list[Output] = field(default_factory=list)
+    files: list[OutputFile] = field(default_factory=list)
     hard_links: dict[tuple[int, int, int], int] = field(default_factory=dict)  # by identity
     links: list[_Link] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
@@ -175,13 +175,13 @@ class _Walk:
                 if len(self.links) < self.most_files:
                     self.links.append(_Link(path, original, os.readlink(name, dir_fd=fd)))
             elif not stat.S_ISDIR(status.st_mode):
-                self._add(name, fd, Output(path, status.st_size, _identity(status), original), status)
+                self._add(name, fd, OutputFile(path, status.st_size, _identity(status), original), status)
             elif depth >= DEEPEST:
                 self._refuse(original, f"folders are nested more than {DEEPEST} deep")
             else:
                 self.enter(name, fd, original + "/", path + "/", depth + 1)
 
-    def _add(self, name: str, parent: int, output: Output, status: os.stat_result) -> None:
+    def _add(self, name: str, parent: int, output: OutputFile, status: os.stat_result) -> None:
         if kind := _SPECIAL.get(stat.S_IFMT(status.st_mode)):
             self._refuse(output.original, f"it is {kind}, not a regular file")
             return
@@ -204,7 +204,7 @@ class _Walk:
         self.problems.append(f"output {path[:200]!r} can't be published: {why}")
 
 
-def _without_foreign_hard_links(walk: _Walk, found: Survey) -> list[Output]:
+def _without_foreign_hard_links(walk: _Walk, found: Survey) -> list[OutputFile]:
     """The files that have all their names in the folder. Another one may be a file of the host."""
     names = Counter(output.identity for output in walk.files)
     own = []
@@ -240,7 +240,7 @@ def _copy_links(links: list[_Link], inside: str, found: Survey, most_files: int,
             found.lost_links.append(f"{link.original[:100]!r} ({why})")
 
 
-def _by_ancestor(files: list[Output], inside: str) -> dict[str, list[tuple[Output, str]]]:
+def _by_ancestor(files: list[OutputFile], inside: str) -> dict[str, list[tuple[OutputFile, str]]]:
     """For the path of each file and folder in the sandbox: its files, each with the rest of its published path."""
     found = defaultdict(list)
     for output in files:
@@ -290,7 +290,7 @@ def _with_digest(name: str) -> str:
     return f"{hashlib.sha256(os.fsencode(name)).hexdigest()[:8]}-{_without_special_characters(name)[-60:]}"
 
 
-def _open(folder: Path, output: Output) -> int:
+def _open(folder: Path, output: OutputFile) -> int:
     try:
         fd = _descend(folder, output.original or output.path)
     except OSError as error:

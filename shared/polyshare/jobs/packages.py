@@ -15,7 +15,7 @@ from polyshare.domain import decoding
 from polyshare.domain.channels import PACKAGES
 from polyshare.errors import Invalid, NotFound
 from polyshare.jobs import outputs, requirements
-from polyshare.jobs.contract import Layout
+from polyshare.jobs.contract import JobFolders
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Prepared, Wheel
@@ -31,7 +31,7 @@ def describe_here(image: str) -> Environment:
     return Environment(platform.python_version(), target, environment.versions(image), environment.omitted(image))
 
 
-def installed(prepared: Prepared, layout: Layout) -> tuple[Wheel, ...]:
+def installed(prepared: Prepared, layout: JobFolders) -> tuple[Wheel, ...]:
     """The wheels of a run: those in the lock of the job's packages, and the environment's others. Raises Invalid."""
     data = outputs.read_small(layout.channel(PACKAGES), LOCK, 1024**2)
     try:

@@ -23,7 +23,7 @@ START = "start"  # in the class of a run that nobody can repeat, because its fir
 
 
 @dataclass(slots=True)
-class Record:
+class RunRecord:
     """The data of a run. The steps of the job fill it in."""
 
     job: str

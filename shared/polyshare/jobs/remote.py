@@ -34,12 +34,12 @@ class Fenced(Conflict):
 
 
 @dataclass(frozen=True, slots=True)
-class Signed:
+class JobUrl:
     url: str
     headers: Mapping[str, str]
 
     @classmethod
-    def from_json(cls, item: Any) -> Signed | None:
+    def from_json(cls, item: Any) -> JobUrl | None:
         """Read {url, headers}, a URL or null. Raises Invalid for a URL that is not http or https."""
         if item is None:
             return None
@@ -73,12 +73,12 @@ class Remote:
         answer = self._post("progress", body, patience=0)
         return isinstance(answer, dict) and bool(answer.get("stop"))
 
-    def inputs(self, files: Sequence[tuple[str, ...]]) -> list[Signed]:
+    def inputs(self, files: Sequence[tuple[str, ...]]) -> list[JobUrl]:
         """Signed GET requests for (channel, path[, etag]), valid for a short time."""
         body = {"files": [dict(zip(("channel", "path", "etag"), file, strict=False)) for file in files]}
         return [signed for signed in self._signed("inputs", body, len(files)) if signed is not None]
 
-    def outputs(self, parts: Sequence[Mapping[str, Any]]) -> list[Signed | None]:
+    def outputs(self, parts: Sequence[Mapping[str, Any]]) -> list[JobUrl | None]:
         """Signed PUT requests for {path, size, part, sha256}; None if the store already has the part."""
         return self._signed("outputs", {"parts": list(parts)}, len(parts))
 
@@ -90,7 +90,7 @@ class Remote:
         """Report the outcome. Can be repeated."""
         self._post("complete", msgspec.to_builtins(completion), patience=_COMPLETE_PATIENCE)
 
-    def read(self, signed: Signed, start: int, length: int, size: int, what: str) -> bytes:
+    def read(self, signed: JobUrl, start: int, length: int, size: int, what: str) -> bytes:
         """Read bytes of an object. Raises Conflict if it changed or was deleted, Unavailable if the URL fails."""
         headers = {"Accept-Encoding": "identity", **signed.headers}
         if (start, length) != (0, size):
@@ -111,7 +111,7 @@ class Remote:
             raise Unavailable(f"the store sent only a part of {what}")
         return bytes(data)
 
-    def write(self, signed: Signed, data: bytes, what: str) -> None:
+    def write(self, signed: JobUrl, data: bytes, what: str) -> None:
         """Upload a part. The store checks its digest, which is part of the signature."""
         answer = self._client.put(signed.url, content=data, headers=dict(signed.headers), timeout=_TIMEOUT)
         if answer.status_code not in (200, 201, 204, 412):  # 412: another attempt uploaded the same bytes
@@ -128,12 +128,12 @@ class Remote:
 
         return self._patiently(attempt, _PATIENCE)
 
-    def _signed(self, what: str, body: Mapping[str, Any], count: int) -> list[Signed | None]:
+    def _signed(self, what: str, body: Mapping[str, Any], count: int) -> list[JobUrl | None]:
         answer = self._post(what, body)
         urls = answer.get("urls") if isinstance(answer, dict) else None
         if not isinstance(urls, list) or len(urls) != count:
             raise Unavailable(f"complete_job answered {what} with the wrong number of URLs")
-        return [Signed.from_json(item) for item in urls]
+        return [JobUrl.from_json(item) for item in urls]
 
     def _post(self, what: str, body: Mapping[str, Any], *, patience: float = _PATIENCE) -> Any:
         return self._patiently(partial(self._post_once, what, body), patience)

@@ -14,7 +14,7 @@ from polyshare.domain.metrics import as_field, flatten
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
-from polyshare.jobs.contract import Layout
+from polyshare.jobs.contract import JobFolders
 from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.sandbox.run import Finished
 
@@ -24,7 +24,7 @@ _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each feature
 _SHADOWED = "shadowed.txt"  # in a job's folder, outside the sandbox
 
 
-def metadata(layout: Layout) -> dict[str, Any]:
+def metadata(layout: JobFolders) -> dict[str, Any]:
     """The model's metadata: the numbers in metrics.json, how the data were read, and the framework."""
     from polyshare.translation import isolated_find  # late: other steps start faster without it
 
@@ -45,7 +45,7 @@ def metadata(layout: Layout) -> dict[str, Any]:
     return fields
 
 
-def note_shadowed(layout: Layout, paths: list[str]) -> None:
+def note_shadowed(layout: JobFolders, paths: list[str]) -> None:
     """Remember the files of the dataset that the training doesn't get, and so can't name in its report on the data."""
     if paths:
         names = few([printable(path)[:80] for path in paths], 8)
@@ -53,20 +53,20 @@ def note_shadowed(layout: Layout, paths: list[str]) -> None:
         (layout.work / _SHADOWED).write_text(str(line), "utf-8")
 
 
-def keep_evaluation(layout: Layout, report: Path) -> None:
+def keep_evaluation(layout: JobFolders, report: Path) -> None:
     """Copy evaluation.json, if the training wrote one, to the folder of its report."""
     if data := outputs.read_small(layout.output, "evaluation.json", _MAX_BYTES):
         with suppress(OSError), (report / "evaluation.json").open("xb") as file:
             file.write(data)
 
 
-def warnings(layout: Layout) -> list[str]:
+def warnings(layout: JobFolders) -> list[str]:
     """The launcher's warning about unused parameters, if there is one."""
     text = outputs.read_small(layout.output, WARNING, 500)
     return [printable(text.decode(errors="replace"))] if text else []
 
 
-def reason(layout: Layout, finished: Finished) -> str:
+def reason(layout: JobFolders, finished: Finished) -> str:
     """Why a run did not succeed. If it ended by itself, its own text in /opt/ml/output/failure comes first."""
     if finished.status != "failed":
         return finished.reason
@@ -74,7 +74,7 @@ def reason(layout: Layout, finished: Finished) -> str:
     return "".join(c if c.isprintable() else " " for c in text).strip()[:2000] or finished.reason
 
 
-def _with_shadowed(layout: Layout, report: list[str]) -> list[str]:
+def _with_shadowed(layout: JobFolders, report: list[str]) -> list[str]:
     """A report on the data with the line of `note_shadowed`, if there is one, before its notices and warnings."""
     noted = layout.work / _SHADOWED
     if not noted.is_file():
@@ -84,7 +84,7 @@ def _with_shadowed(layout: Layout, report: list[str]) -> list[str]:
     return [*report[:at], noted.read_text("utf-8"), *report[at:]]
 
 
-def _metrics(layout: Layout) -> dict[str, Scalar]:
+def _metrics(layout: JobFolders) -> dict[str, Scalar]:
     """A field for each number in metrics.json. The field metrics_left_out names the other values."""
     try:
         document = _object(layout.output, "metrics.json")

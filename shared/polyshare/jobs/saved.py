@@ -9,7 +9,7 @@ from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT
 from polyshare.domain.selection import few
 from polyshare.jobs import contract, outputs
-from polyshare.jobs.contract import Layout
+from polyshare.jobs.contract import JobFolders
 from polyshare.jobs.outputs import Survey
 
 CHECKPOINTS = (SAVED_CHECKPOINTS,)
@@ -18,7 +18,7 @@ EVERYTHING = (SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT)  # the most valuable
 NO_MODEL = f"the training wrote no file to {contract.MODEL}"
 
 
-def find(layout: Layout, prefixes: Iterable[str], most_bytes: int) -> Iterator[tuple[Path, Survey]]:
+def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterator[tuple[Path, Survey]]:
     """The folders with these paths in a report, each with as many of its files as the limits allow."""
     folders = {
         SAVED_CHECKPOINTS: (layout.checkpoints, contract.CHECKPOINTS),

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, find_asset, read_asset
-from polyshare.catalogue.jobs import Job
+from polyshare.catalogue.jobs import JobRow
 from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
@@ -161,7 +161,7 @@ def current_aliases(connection: sa.Connection, ids: sa.Select[Any] | Sequence[st
     return connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current)).all()
 
 
-def requester(job: Job, asset: Asset) -> Caller:
+def requester(job: JobRow, asset: Asset) -> Caller:
     """The caller who registered a job, from the catalogue. A job has their read access."""
     return Caller(asset.owner, dict.fromkeys(job.organisations or [asset.organisation], Role.PUBLISHER))
 

@@ -31,7 +31,7 @@ class Redirect:
 
 
 @dataclass(frozen=True, slots=True)
-class File:
+class ShownFile:
     """A file that a page shows. With the default policy, browsers never run it."""
 
     data: bytes

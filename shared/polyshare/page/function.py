@@ -10,7 +10,7 @@ from starlette.responses import Response
 
 from polyshare.errors import PolyshareError
 from polyshare.page import rendering
-from polyshare.page.answers import File, Page, Redirect
+from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.sign_in import sessions
 from polyshare.page.visitors import COOKIE, cookie
 from polyshare.web.function import ApiFunction
@@ -45,7 +45,7 @@ class PageFunction(ApiFunction):
         return json_or_form_body(body, headers)
 
     async def render(self, request: Request, answer: Answer) -> Response:
-        if not isinstance(answer.body, Page | Redirect | File):
+        if not isinstance(answer.body, Page | Redirect | ShownFile):
             return await super().render(request, answer)
         response: Response = await in_thread(partial(rendering.respond, request, answer.body, answer.status))
         return response

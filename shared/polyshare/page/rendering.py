@@ -16,15 +16,15 @@ from polyshare.domain.scores import show_ranks, show_score
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.page import formats
-from polyshare.page.answers import File, Page, Redirect
+from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.visitors import COOKIE, SIGN_IN_COOKIE, publishes, wants_json
 
 _SIGN_IN_SECONDS = 600
 
 
-def respond(request: Request, answer: Page | Redirect | File, status: int) -> Response:
+def respond(request: Request, answer: Page | Redirect | ShownFile, status: int) -> Response:
     """`request.state` has the caller, and whether people can sign in with the registry's issuer."""
-    if isinstance(answer, File):
+    if isinstance(answer, ShownFile):
         response = _file(answer, status)
     elif isinstance(answer, Redirect):
         response = _redirect(request, answer)
@@ -47,7 +47,7 @@ def refuse(request: Request, error: PolyshareError) -> Response:
     return response
 
 
-def _file(file: File, status: int) -> Response:
+def _file(file: ShownFile, status: int) -> Response:
     headers = {"content-security-policy": file.policy, "cache-control": f"private, max-age={file.seconds}"}
     if file.is_gzip:
         headers["content-encoding"] = "gzip"

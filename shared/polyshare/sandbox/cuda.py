@@ -10,7 +10,7 @@ from pathlib import Path
 
 from polyshare.errors import NotFound
 from polyshare.sandbox import environment
-from polyshare.sandbox.gpus import Card
+from polyshare.sandbox.gpus import GraphicsCard
 
 # The folders of the environments that run CUDA 13 on a GPU. translator-torch has the wheels too, but uses the CPU.
 ENVIRONMENTS = frozenset({"trainer-torch", "gate-gpu"})
@@ -32,23 +32,23 @@ def uses_cuda_13(reference: str) -> bool:
     return environment.environment_folder(name).name in ENVIRONMENTS
 
 
-def is_old(card: Card) -> bool:
+def is_old(card: GraphicsCard) -> bool:
     return card.capability is not None and card.capability < TURING
 
 
-def are_all_old(cards: Sequence[Card]) -> bool:
+def are_all_old(cards: Sequence[GraphicsCard]) -> bool:
     """Whether there are GPUs, and CUDA 13 supports none of them."""
     return bool(cards) and all(map(is_old, cards))
 
 
-def old_devices(cards: Sequence[Card]) -> frozenset[Path]:
+def old_devices(cards: Sequence[GraphicsCard]) -> frozenset[Path]:
     """The device files with only old GPUs. In WSL, all GPUs share one file."""
     old = {card.device for card in cards if is_old(card)}
     usable = {card.device for card in cards if not is_old(card)}
     return frozenset(device for device in old - usable if device is not None)
 
 
-def problem(cards: Iterable[Card]) -> str:
+def problem(cards: Iterable[GraphicsCard]) -> str:
     """A sentence that names the old GPUs among these."""
     models = ", ".join(sorted({card.model for card in cards if is_old(card)}))
     return f"CUDA 13 needs a Turing GPU or a newer one (compute capability 7.5), and does not support {models}"

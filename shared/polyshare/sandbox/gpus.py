@@ -22,7 +22,7 @@ _CARD = re.compile(r"\w*(?P<bus>\w{4}:\w\w:\w\w\.\w), (?P<model>.+), (?:(?P<majo
 
 
 @dataclass(frozen=True, slots=True)
-class Card:
+class GraphicsCard:
     """A GPU of NVIDIA. Its compute capability and its device file are None if the driver does not report them."""
 
     model: str
@@ -95,7 +95,7 @@ def models(root: Path = _ROOT) -> tuple[str, str] | None:
     return None
 
 
-def cards(root: Path = _ROOT) -> list[Card]:
+def cards(root: Path = _ROOT) -> list[GraphicsCard]:
     """NVIDIA's GPUs as nvidia-smi lists them; none if it is missing or fails."""
     of_wsl = root / _WSL / "nvidia-smi"
     program = str(of_wsl) if of_wsl.exists() else "nvidia-smi"
@@ -105,7 +105,7 @@ def cards(root: Path = _ROOT) -> list[Card]:
     for row in filter(None, map(_CARD.fullmatch, rows)):
         device = root / "dev/dxg" if of_wsl.exists() else devices.get(row["bus"].lower())
         capability = (int(row["major"]), int(row["minor"])) if row["major"] else None
-        found.append(Card(row["model"], capability, device))
+        found.append(GraphicsCard(row["model"], capability, device))
     return found
 
 

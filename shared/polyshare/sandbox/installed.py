@@ -18,7 +18,7 @@ from polyshare.sandbox.supervision import scratch
 
 
 @dataclass(frozen=True, slots=True)
-class Environment:
+class LocalEnvironment:
     """`size` is in bytes on disk, None if it is not installed; `current` marks an environment of this release."""
 
     name: str
@@ -28,7 +28,7 @@ class Environment:
     current: bool
 
 
-def environments(cache: Path) -> list[Environment]:
+def environments(cache: Path) -> list[LocalEnvironment]:
     """All environments of this release and all installed ones, by name."""
     purposes = {name: _purpose(environment_folder(name)) for name in names()}
     current = {resolve(f"uv:{name}") for name in purposes}
@@ -37,7 +37,7 @@ def environments(cache: Path) -> list[Environment]:
     for reference in current | installed.keys():
         name = reference[3:].partition("@")[0]
         size = sum(map(_size, installed[reference])) if reference in installed else None
-        found.append(Environment(name, purposes.get(name, ""), reference, size, reference in current))
+        found.append(LocalEnvironment(name, purposes.get(name, ""), reference, size, reference in current))
     return sorted(found, key=lambda one: (one.name, not one.current, one.reference))
 
 

@@ -20,7 +20,7 @@ from functools import partial
 from typing import Generic, NoReturn, TypeVar
 
 from polyshare.api import AssetDocument
-from polyshare.client.copies import Copy, Registry, Revoked, verified
+from polyshare.client.copies import CopiedRegistry, Copy, Revoked, verified
 from polyshare.errors import Conflict, PolyshareError, Unavailable, Undecided
 from polyshare.serving.copy_store import CopyStore, Kept
 from polyshare.verify.report import minute
@@ -51,7 +51,7 @@ class Follower(Generic[_T]):
 
     def __init__(
         self,
-        registry: Registry,
+        registry: CopiedRegistry,
         ref: str,
         store: CopyStore,
         prepare: Callable[[Copy], _T],

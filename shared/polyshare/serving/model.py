@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from polyshare.client.connection import Connection
-from polyshare.client.copies import Copy, Policy, Registry, required, verified
+from polyshare.client.copies import CopiedRegistry, Copy, Policy, required, verified
 from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
 from polyshare.client.profile import Profile, profile_path, read_profile
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Hardware:
+class RuntimeOptions:
     """Where a model runs, in the terms of `polyshare run`."""
 
     provider: str = "cpu"
@@ -46,7 +46,7 @@ class Model:
     translation on the ledger. `columns` maps the columns that it takes to their kinds, and `classes` lists its labels.
     """
 
-    def __init__(self, copy: Copy, hardware: Hardware) -> None:
+    def __init__(self, copy: Copy, hardware: RuntimeOptions) -> None:
         self.predictor = _open(copy.onnx(), copy.version, hardware)
         self.version, self.contract, self.translation = copy.version, copy.contract, copy.document.address
         self.columns, self.classes = self.predictor.columns, self.predictor.classes
@@ -106,7 +106,7 @@ def load(
     model.predict([{"town": "Graz", "weight": 3.5}]).records()
     ```
     """
-    policy, hardware = Policy(max_age, allow_revoked), Hardware(provider, options or {}, allow_cpu, threads)
+    policy, hardware = Policy(max_age, allow_revoked), RuntimeOptions(provider, options or {}, allow_cpu, threads)
     if is_folder(model):
         ledger = read_profile(profile_path(os.environ)).get("ledger") or {}
         return from_folder(Path(model), pinned_trust_root(ledger), policy, hardware)
@@ -115,11 +115,11 @@ def load(
         return load_from(connection, model, policy, hardware)
 
 
-def load_from(connection: Connection, model: str | PathLike[str], policy: Policy, hardware: Hardware) -> Model:
+def load_from(connection: Connection, model: str | PathLike[str], policy: Policy, hardware: RuntimeOptions) -> Model:
     """Fetch a model's translation, or take a fetched folder; verify it, and load it."""
     if is_folder(model):
         return from_folder(Path(model), connection.profile.trust_root(), policy, hardware)
-    registry = Registry(connection, policy, onnx=True, progress=default_progress())
+    registry = CopiedRegistry(connection, policy, onnx=True, progress=default_progress())
     registry.trust_root()  # without a pinned ledger, fail before the download
     document = registry.check(str(model))
     download = tempfile.TemporaryDirectory(prefix="polyshare-model-")
@@ -133,7 +133,7 @@ def is_folder(model: str | PathLike[str]) -> bool:
     return not isinstance(model, str) or Path(model, DOCUMENT).is_file() or model.startswith((".", "/"))
 
 
-def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hardware: Hardware) -> Model:
+def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hardware: RuntimeOptions) -> Model:
     """Verify a fetched translation without a network, and load it. Raises Revoked, Mismatch, Undecided or Invalid."""
     copy = verified(folder, required(trust_root), policy)
     if policy.is_too_old(copy.proven_at):
@@ -141,7 +141,7 @@ def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hard
     return Model(copy, hardware)
 
 
-def _open(path: Path, version: str, hardware: Hardware) -> Predictor:
+def _open(path: Path, version: str, hardware: RuntimeOptions) -> Predictor:
     try:
         from polyshare.inference import Predictor, Refused
     except ModuleNotFoundError as error:

@@ -13,20 +13,22 @@ import msgspec
 
 from polyshare.disk.private_files import write_private
 from polyshare.domain import decoding
-from polyshare.operations.recovery.check import Checked
+from polyshare.operations.recovery.check import CheckTally
 
 _SAVE_SECONDS = 1.0
 
 
 @contextmanager
-def resumable(target: str, restart: bool, say: Callable[[str], None]) -> Iterator[tuple[Checked, Callable[[], None]]]:
+def resumable(
+    target: str, restart: bool, say: Callable[[str], None]
+) -> Iterator[tuple[CheckTally, Callable[[], None]]]:
     """The progress of checking `target`, and a function that saves it now and then. It is deleted at a normal end."""
     folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare" / "checks"
     path = folder / sha256(target.encode()).hexdigest()
-    checked, due = Checked(), 0.0
+    checked, due = CheckTally(), 0.0
     if not restart:
         with suppress(OSError, UnicodeError, msgspec.MsgspecError):
-            checked = decoding.decode(path.read_bytes(), Checked)
+            checked = decoding.decode(path.read_bytes(), CheckTally)
             day = time.strftime("%Y-%m-%d %H:%M", time.localtime(path.stat().st_mtime))
             say(f"continuing the check of {day} after {checked.objects:,} objects; --restart begins anew")
 

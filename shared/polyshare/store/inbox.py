@@ -15,7 +15,7 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from polyshare.errors import Invalid, Misconfigured, NotFound, Unavailable
-from polyshare.ports import Bucket, Listed, Signed, Store
+from polyshare.ports import Bucket, Signed, Store, StoredObject
 from polyshare.store import check_size
 
 _SECONDS = 60
@@ -29,10 +29,10 @@ class StoreInbox:
     def __init__(self, store: Store) -> None:
         self._store = store
 
-    def list(self, prefix: str = "") -> Iterator[Listed]:
+    def list(self, prefix: str = "") -> Iterator[StoredObject]:
         return self._store.list(Bucket.INBOX, prefix)
 
-    def find(self, key: str) -> Listed | None:
+    def find(self, key: str) -> StoredObject | None:
         first = next(self._store.list(Bucket.INBOX, key), None)  # HEAD's time is less exact on some stores
         return first if first is not None and first.key == key else None
 
@@ -73,11 +73,11 @@ class CloudInbox:
     def __repr__(self) -> str:
         return f"CloudInbox({self._url!r})"
 
-    def list(self, prefix: str = "") -> Iterator[Listed]:
+    def list(self, prefix: str = "") -> Iterator[StoredObject]:
         """Skips and logs a dataset's folder if it has a key that obstore does not support (`a//b`)."""
         from obstore.exceptions import InvalidPathError
 
-        last, pending = "", list[Listed]()  # the last complete folder, and the objects of the next
+        last, pending = "", list[StoredObject]()  # the last complete folder, and the objects of the next
         try:
             with self._translated(prefix):
                 for chunk in self._obstore.list(self._store, prefix.rstrip("/") or None, chunk_size=_PAGE):
@@ -90,7 +90,7 @@ class CloudInbox:
         except InvalidPathError:
             yield from self._folders(prefix, last)
 
-    def _folders(self, prefix: str, last: str) -> Iterator[Listed]:
+    def _folders(self, prefix: str, last: str) -> Iterator[StoredObject]:
         """List folder by folder, beginning after `last`, so that an unsupported key only hides its own folder."""
         from obstore.exceptions import InvalidPathError
 
@@ -109,7 +109,7 @@ class CloudInbox:
             elif folder != last and last.startswith(folder):
                 yield from self._folders(folder, last)
 
-    def find(self, key: str) -> Listed | None:
+    def find(self, key: str) -> StoredObject | None:
         from obstore.exceptions import InvalidPathError
 
         try:
@@ -175,11 +175,11 @@ class CloudInbox:
         )
 
 
-def _listed(found: Any) -> Listed:
+def _listed(found: Any) -> StoredObject:
     key, modified = found["path"], found["last_modified"].timestamp()
     if key.count("/") < 2:  # a single file has the same time in `find`, which gets whole seconds
         modified //= 1
-    return Listed(key, found["size"], (found["e_tag"] or "").strip('"'), modified)
+    return StoredObject(key, found["size"], (found["e_tag"] or "").strip('"'), modified)
 
 
 def _folder(key: str) -> str:

@@ -14,7 +14,7 @@ SESSION_SECONDS = 600  # minimum remaining lifetime of a session's key: botocore
 
 
 @dataclass(frozen=True, slots=True)
-class Key:
+class AccessKey:
     access: str
     secret: str = field(repr=False)
     token: str = field(default="", repr=False)  # session token; empty for a static key
@@ -24,9 +24,9 @@ class StaticCredentials:
     """One key that never changes."""
 
     def __init__(self, access: str, secret: str) -> None:
-        self._key = Key(access, secret)
+        self._key = AccessKey(access, secret)
 
-    def __call__(self) -> Key:
+    def __call__(self) -> AccessKey:
         return self._key
 
     def session(self) -> Any:
@@ -49,7 +49,7 @@ class RoleCredentials:
         self._session: Any = None
         self._lock = threading.Lock()
 
-    def __call__(self) -> Key:
+    def __call__(self) -> AccessKey:
         """Raises Misconfigured if there are no credentials, Unavailable if they can't be renewed now."""
         with _translated():
             found = self.session().get_credentials()
@@ -59,7 +59,7 @@ class RoleCredentials:
                     " POLYSHARE_S3_SECRET_KEY_FILE, or give this process a role (on EKS, annotate its service account)"
                 )
             frozen = found.get_frozen_credentials()
-        return Key(frozen.access_key, frozen.secret_key, frozen.token or "")
+        return AccessKey(frozen.access_key, frozen.secret_key, frozen.token or "")
 
     def session(self) -> Any:
         """The botocore session with this role, shared by boto3's clients."""

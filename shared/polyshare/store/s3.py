@@ -11,11 +11,11 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from polyshare.errors import Conflict, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
-from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Listed, Signed
+from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Signed, StoredObject
 from polyshare.store import check_size
 from polyshare.store.disk import Disk, RemoteDisk
 from polyshare.store.keys import RoleCredentials, StaticCredentials
-from polyshare.store.sign import Signer
+from polyshare.store.sign import UrlSigner
 
 _CHECKSUM = "x-amz-checksum-sha256"
 _CONNECT_SECONDS, _READ_SECONDS, _ATTEMPTS = 5, 60, 3
@@ -53,7 +53,7 @@ class S3Store:
         """SeaweedFS needs the `folder` of its files, or the `sync_url` of store.sync. `verify`: its certificate."""
         self._endpoint, self._region, self._buckets = endpoint, region, dict(buckets)
         self._keys, self._verify = keys, verify
-        self._signer = Signer(public_endpoint or endpoint, region, keys)
+        self._signer = UrlSigner(public_endpoint or endpoint, region, keys)
         self._disks = {
             bucket: Disk(folder, name) if folder else RemoteDisk(sync_url, name)
             for bucket, name in buckets.items()
@@ -120,7 +120,7 @@ class S3Store:
             return None
         return Head(found["ContentLength"], found["ETag"].strip('"'), found.get("ChecksumSHA256"))
 
-    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[Listed]:
+    def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[StoredObject]:
         """List objects in the store's order. S3 sorts by UTF-8 bytes, SeaweedFS only within a folder (`a/b`, `a-b`).
 
         With StartAfter, SeaweedFS omits objects below that key, so they are listed separately.
@@ -132,7 +132,7 @@ class S3Store:
                 yield from self.list(bucket, f"{after}/")
             for found in page.get("Contents", ()):
                 after = found["Key"]
-                yield Listed(after, found["Size"], found["ETag"].strip('"'), found["LastModified"].timestamp())
+                yield StoredObject(after, found["Size"], found["ETag"].strip('"'), found["LastModified"].timestamp())
             if not page["IsTruncated"]:
                 return
 

@@ -13,19 +13,19 @@ from collections.abc import Callable, Mapping
 from functools import lru_cache
 from urllib.parse import quote, urlsplit
 
-from polyshare.store.keys import Key
+from polyshare.store.keys import AccessKey
 
 _ALGORITHM = "AWS4-HMAC-SHA256"
 _LONGEST = 7 * 86_400  # seconds, AWS's limit
 
 
-class Signer:
+class UrlSigner:
     """Signs path-style requests to one endpoint with the current key.
 
     Source of the rules: "Authenticating Requests: Using Query Parameters" of the Amazon S3 API reference.
     """
 
-    def __init__(self, endpoint: str, region: str, key: Callable[[], Key]) -> None:
+    def __init__(self, endpoint: str, region: str, key: Callable[[], AccessKey]) -> None:
         self._endpoint = endpoint.rstrip("/")
         self._host, self._base = urlsplit(self._endpoint).netloc, urlsplit(self._endpoint).path
         self._region, self._key = region, key

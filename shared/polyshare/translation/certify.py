@@ -12,7 +12,7 @@ import msgspec
 from polyshare.disk.hashing import hash_file
 from polyshare.domain import decoding
 from polyshare.translation import agreement, certificate, translators
-from polyshare.translation.options import Options
+from polyshare.translation.options import ConversionOptions
 
 _HINTS = ("range", "between", "categories", "columns", "text")  # of an input, for generating rows
 
@@ -73,7 +73,7 @@ class Results:
     """The files and environments of the runs, and their results apart from the measures."""
 
     folder: Path  # the native model's
-    native: translators.Native
+    native: translators.NativeModel
     model: Path  # the ONNX file
     data: Path | None  # its external data
     inputs: Path
@@ -89,7 +89,7 @@ def certificate_of(
     reason: str,
     measured: agreement.Measured,
     judged: tuple[agreement.Verdict, list[str]],
-    options: Options,
+    options: ConversionOptions,
 ) -> certificate.Certificate:
     """The certificate. `reason` explains the dtype of the inputs; `judged` is the verdict with its reasons."""
     facts = results.facts
@@ -164,7 +164,7 @@ def _converter(converted: Converted, dtype_reason: str) -> certificate.Converter
 
 
 def _inputs(
-    results: Results, converted: Converted, measured: agreement.Measured, options: Options
+    results: Results, converted: Converted, measured: agreement.Measured, options: ConversionOptions
 ) -> certificate.Inputs:
     facts, described = results.facts, results.native.signature
     differing = [] if facts.reduction else measured.differing  # a reduced model is expected to differ

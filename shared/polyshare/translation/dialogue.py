@@ -25,7 +25,7 @@ _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 0.25  # seconds between checks for an an
 Start = Callable[[Path, Path, Callable[[], bool]], None]
 
 
-class Session:
+class Dialogue:
     """A context manager: leaving it stops the program.
 
     `limits` has the maximal size of an answer's files, by suffix. With `replays`, a program that starts again gets all
@@ -42,7 +42,7 @@ class Session:
         self._pool = ThreadPoolExecutor(1)
         self._running: Future[None] | None = None
 
-    def __enter__(self) -> Session:
+    def __enter__(self) -> Dialogue:
         self._folder.mkdir()
         if self._concurrent:
             self._running = self._pool.submit(self._start, *self._folders("live"), self._over.is_set)

@@ -31,7 +31,7 @@ class _Found(msgspec.Struct):
     refused: str = ""
 
 
-def find(folder: Path, file: str | None = None) -> translators.Native:
+def find(folder: Path, file: str | None = None) -> translators.NativeModel:
     """Like translators.find, but raises Invalid also if the search exceeds its limits."""
     command = [sys.executable, "-P", "-m", "polyshare.translation.isolated_find", str(folder), file or ""]
     try:
@@ -46,7 +46,7 @@ def find(folder: Path, file: str | None = None) -> translators.Native:
     if found.refused:
         raise Invalid(found.refused)
     translator = next(one for one in translators.TRANSLATORS if one.name == found.translator)
-    return translators.Native(translator, found.file, found.signature)
+    return translators.NativeModel(translator, found.file, found.signature)
 
 
 def main() -> None:

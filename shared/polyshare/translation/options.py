@@ -14,7 +14,7 @@ REDUCED = ("float16", "int8")  # dtypes that trade accuracy for size
 
 
 @dataclass(frozen=True, slots=True)
-class Options:
+class ConversionOptions:
     """Checked options. Raises Invalid if one is out of range."""
 
     opset: int | None = None  # default: the newest that both converter and ONNX Runtime support
@@ -43,7 +43,7 @@ class Options:
         return self.dtype if self.dtype in REDUCED else None
 
     @classmethod
-    def from_json(cls, document: Mapping[str, Any]) -> Options:
+    def from_json(cls, document: Mapping[str, Any]) -> ConversionOptions:
         """Read a job document's options; raises Invalid on unknown names and wrong types."""
         kinds = {"opset": int, "dtype": str, "rows": int, "most_affected": (int, float), "tolerances": dict}
         kinds |= {"file": str, "max_loss": (int, float)}

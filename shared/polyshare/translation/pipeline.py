@@ -20,12 +20,12 @@ from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import agreement, certificate, certify, isolated_find, translators, untrusted_files
-from polyshare.translation.dialogue import Session
-from polyshare.translation.options import Options
+from polyshare.translation.dialogue import Dialogue
+from polyshare.translation.options import ConversionOptions
 from polyshare.translation.recognition import content, pretrained
-from polyshare.translation.runs import DATA, MAX_JSON, Execute, Runs, Stopped, TranslationFailed
+from polyshare.translation.runs import DATA, MAX_JSON, Execute, LimitExceeded, Runs, TranslationFailed
 
-__all__ = ["Options", "Translated", "TranslationFailed", "translate"]
+__all__ = ["Translated", "TranslationFailed", "translate"]
 
 SEARCHES = 3  # rounds of the search for disagreement
 
@@ -45,11 +45,11 @@ def translate(
     work: Path,
     model: Path,
     data: Path | None = None,
-    options: Options | None = None,
+    options: ConversionOptions | None = None,
     prepare: Callable[[str], Prepared],
     limits: Limits | None = None,
     concurrent: bool = True,
-    find: Callable[..., translators.Native] = isolated_find.find,
+    find: Callable[..., translators.NativeModel] = isolated_find.find,
 ) -> Translated:
     """Translate the model in folder `model` and certify the translation; `work` is an empty folder.
 
@@ -59,7 +59,7 @@ def translate(
     environment; `find` finds the model and its translator. The sandbox reads our files as another user, so
     the umask must be 022. Raises TranslationFailed, or Invalid if there is no model that can be translated.
     """
-    options = options or Options()
+    options = options or ConversionOptions()
     native = find(model, options.file) if options.file else find(model)
     environments = prepare(native.translator.environment), prepare(translators.GATE)
     runs = Runs(execute, work, model, data, native, *environments, limits or Limits(), concurrent, work / "processor")
@@ -120,7 +120,7 @@ def _copy_processor(runs: Runs) -> None:
 class _Gated:
     """A conversion that passed the gate."""
 
-    gate: Session
+    gate: Dialogue
     converted: certify.Converted
     reason: str  # for the dtype of its floating-point inputs
     signature: Path
@@ -128,16 +128,16 @@ class _Gated:
     data: Path | None
     inputs: Path
     facts: certify.Facts
-    options: Options  # with the tolerances for this model
+    options: ConversionOptions  # with the tolerances for this model
 
 
-def _gated(runs: Runs, options: Options, stack: ExitStack) -> _Gated:
+def _gated(runs: Runs, options: ConversionOptions, stack: ExitStack) -> _Gated:
     """Convert the model and pass the gate. Without a requested dtype, try float64 before float32."""
     gate = stack.enter_context(runs.gate("gate"))
     candidate, converted = _convert(runs, options, "float32" if options.reduced else options.dtype, "1")
     try:
         return _pass(runs, gate, options, candidate, converted, converted.dtype_reason, "1")
-    except Stopped:
+    except LimitExceeded:
         raise
     except TranslationFailed as error:
         if options.dtype or converted.dtype != "float64":
@@ -146,7 +146,7 @@ def _gated(runs: Runs, options: Options, stack: ExitStack) -> _Gated:
     gate = stack.enter_context(runs.gate("gate-again"))
     try:
         candidate, converted = _convert(runs, options, "float32", "2")
-    except Stopped:
+    except LimitExceeded:
         raise
     except TranslationFailed as error:  # such as for an ONNX file, whose types are fixed
         raise first from error
@@ -157,7 +157,7 @@ def _gated(runs: Runs, options: Options, stack: ExitStack) -> _Gated:
         raise error from first
 
 
-def _convert(runs: Runs, options: Options, dtype: str | None, attempt: str) -> tuple[Path, certify.Converted]:
+def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt: str) -> tuple[Path, certify.Converted]:
     processor = pretrained.processor_folder(runs.model, runs.native.file)
     document = {
         "opset": options.opset or runs.native.translator.opset,
@@ -175,8 +175,8 @@ def _convert(runs: Runs, options: Options, dtype: str | None, attempt: str) -> t
 
 def _pass(
     runs: Runs,
-    gate: Session,
-    options: Options,
+    gate: Dialogue,
+    options: ConversionOptions,
     candidate: Path,
     converted: certify.Converted,
     reason: str,
@@ -199,7 +199,7 @@ def _pass(
     answer = gate.ask({**files, "json": request}, ["json"], optional=["model.onnx", DATA, "inputs.npz"])
     result = _decode(answer["json"], _Passed)
     if result.unreadable:
-        raise Stopped(f"the example can't be used: {result.unreadable}")
+        raise LimitExceeded(f"the example can't be used: {result.unreadable}")
     if result.facts is None or "model.onnx" not in answer or "inputs.npz" not in answer:
         raise TranslationFailed(". ".join([*converted.caveats, f"the gate refused the model: {result.refused}"]))
     made = answer["model.onnx"], answer.get(DATA), answer["inputs.npz"]
@@ -215,7 +215,7 @@ class _Compared:
     outside: Path | None  # inputs with answers outside the tolerance
 
 
-def _compared(runs: Runs, gated: _Gated, answers: Session) -> _Compared:
+def _compared(runs: Runs, gated: _Gated, answers: Dialogue) -> _Compared:
     """Compare both models on the gate's inputs, then on those that a search derives from the largest differences."""
     inputs, digests = gated.inputs, []
     for number in range(SEARCHES + 1):

@@ -14,7 +14,7 @@ from polyshare.errors import Invalid, PolyshareError
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
 from polyshare.translation import certify, translators, untrusted_files
-from polyshare.translation.dialogue import Session
+from polyshare.translation.dialogue import Dialogue
 
 MAX_ONNX = 2**31 - 1  # protobuf's limit
 DATA = "model.onnx.data"  # the external data of a larger model
@@ -49,7 +49,7 @@ class TranslationFailed(PolyshareError):
         self.report = report
 
 
-class Stopped(TranslationFailed):
+class LimitExceeded(TranslationFailed):
     """A run exceeded its limits, so another attempt would too."""
 
 
@@ -61,7 +61,7 @@ class Runs:
     work: Path
     model: Path
     data: Path | None
-    native: translators.Native
+    native: translators.NativeModel
     framework: Prepared
     gate_environment: Prepared
     limits: Limits
@@ -88,7 +88,7 @@ class Runs:
         except Invalid as error:
             raise TranslationFailed(f"the converter left no usable signature: {error}") from error
 
-    def gate(self, name: str) -> Session:
+    def gate(self, name: str) -> Dialogue:
         """A session with the gate (shared/environments/gate/main.py)."""
 
         def start(requests: Path, out: Path, ended: Callable[[], bool]) -> None:
@@ -98,9 +98,9 @@ class Runs:
             self._run("the gate", self.gate_environment, "main.py", arguments, out, ended)
 
         limits = {"model.onnx": MAX_ONNX, DATA: self.limits.disk_bytes, "inputs.npz": MAX_ARRAYS, "json": MAX_JSON}
-        return Session(start, self.work / name, limits, concurrent=self.concurrent, replays=True)
+        return Dialogue(start, self.work / name, limits, concurrent=self.concurrent, replays=True)
 
-    def answers(self, name: str, *, stages: bool = False) -> Session:
+    def answers(self, name: str, *, stages: bool = False) -> Dialogue:
         """A session with the native model. It sees signature and inputs, but no ONNX file, plan or test data."""
 
         def start(requests: Path, out: Path, ended: Callable[[], bool]) -> None:
@@ -113,7 +113,7 @@ class Runs:
             self._run("the native run", self.framework, "predict.py", arguments, out, ended, flags)
 
         limits = {"npz": MAX_ARRAYS, "json": MAX_JSON}
-        return Session(start, self.work / name, limits, concurrent=self.concurrent and not stages)
+        return Dialogue(start, self.work / name, limits, concurrent=self.concurrent and not stages)
 
     def write(self, name: str, document: object) -> Path:
         """Write a JSON file to the work folder."""
@@ -151,7 +151,7 @@ class Runs:
         message = untrusted_files.text(out / "failure", 4096) or untrusted_files.tail(log, 600) or finished.reason
         if finished.status == "failed":
             raise TranslationFailed(f"{who}: {message}")
-        raise Stopped(f"{who} was stopped ({finished.status}): {finished.reason}")
+        raise LimitExceeded(f"{who} was stopped ({finished.status}): {finished.reason}")
 
     def _folder(self, name: str) -> Path:
         folder = self.work / name

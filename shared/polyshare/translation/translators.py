@@ -28,7 +28,7 @@ DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the H
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
 
 
-class Input(msgspec.Struct, frozen=True):
+class StatedInput(msgspec.Struct, frozen=True):
     """An input as the model's own description states it."""
 
     name: str = ""
@@ -45,7 +45,7 @@ class Signature(msgspec.Struct, frozen=True):
     series: Series | None = None
     encoding: list[Feature] = []  # of the table that the model was trained on
     reading: Reading | None = None
-    inputs: list[Input] = []
+    inputs: list[StatedInput] = []
     stated: dict[str, Any] = {}  # the whole document, for the translator
     source: str = "signature.json"  # or MLmodel
 
@@ -85,7 +85,7 @@ class Translator:
 
 
 @dataclass(frozen=True, slots=True)
-class Native:
+class NativeModel:
     """A model's file or folder, and its translator."""
 
     translator: Translator
@@ -122,7 +122,7 @@ def framework_of(path: Path) -> str | None:
         return None
 
 
-def find(folder: Path, file: str | None = None) -> Native:
+def find(folder: Path, file: str | None = None) -> NativeModel:
     """The model in `folder` and its translator; `file` chooses among several. Raises Invalid saying what to add."""
     signature = _signature(folder)
     if file:
@@ -178,11 +178,13 @@ def _prefer(found: list[tuple[Translator, Path]], paths: tuple[Path, ...]) -> li
     return found
 
 
-def _only_model(folder: Path, found: list[tuple[Translator, Path]], files: list[Path], signature: Signature) -> Native:
+def _only_model(
+    folder: Path, found: list[tuple[Translator, Path]], files: list[Path], signature: Signature
+) -> NativeModel:
     """The one model that was found among `files`. Raises Invalid if there are several, or none."""
     if len(found) == 1:
         translator, path = found[0]
-        return Native(translator, str(path.relative_to(folder)), signature)
+        return NativeModel(translator, str(path.relative_to(folder)), signature)
     if found:
         raise Invalid(
             f"several files could be the model ({_names(folder, found)}): "

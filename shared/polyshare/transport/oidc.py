@@ -13,7 +13,7 @@ from polyshare.errors import Unauthenticated, Unavailable
 _SECONDS = 10
 
 
-class Refused(Unauthenticated):
+class GrantRefused(Unauthenticated):
     """The issuer refused a grant. `code` is an OAuth error code, such as authorization_pending."""
 
     def __init__(self, issuer: str, code: str, description: str) -> None:
@@ -52,7 +52,7 @@ def endpoint(issuer: str, name: str) -> str:
 
 
 def grant(issuer: str, **form: str) -> Mapping[str, Any]:
-    """An access token, and what comes with it, for a grant. Raises Refused or Unavailable."""
+    """An access token, and what comes with it, for a grant. Raises GrantRefused or Unavailable."""
     answer = post(issuer, "token_endpoint", **form)
     if not isinstance(answer.get("access_token"), str):
         raise Unavailable(f"the issuer {issuer} answered without an access token")
@@ -60,7 +60,7 @@ def grant(issuer: str, **form: str) -> Mapping[str, Any]:
 
 
 def post(issuer: str, name: str, **form: str) -> Mapping[str, Any]:
-    """Send a form to an endpoint. Raises Refused or Unavailable."""
+    """Send a form to an endpoint. Raises GrantRefused or Unavailable."""
     return _answer(issuer, "POST", endpoint(issuer, name), form)
 
 
@@ -75,7 +75,7 @@ def _answer(issuer: str, method: str, url: str, form: Mapping[str, str] | None =
         if not isinstance(answer, dict):
             raise ValueError("not a JSON object")
         if reply.status_code in (400, 401) and "error" in answer:
-            raise Refused(issuer, str(answer["error"]), str(answer.get("error_description", "")))
+            raise GrantRefused(issuer, str(answer["error"]), str(answer.get("error_description", "")))
         reply.raise_for_status()
     except (httpx.HTTPError, httpx.InvalidURL, ValueError, RecursionError) as error:
         raise Unavailable(f"the issuer {issuer} does not answer as it should: {error}") from error

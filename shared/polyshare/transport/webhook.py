@@ -25,7 +25,7 @@ ATTEMPT_SECONDS = 15.0  # from the lookup to the last header of the answer
 
 
 @dataclass(frozen=True, slots=True)
-class Attempt:
+class DeliveryAttempt:
     """`detail` is for users. It quotes neither the URL's path nor the receiver."""
 
     detail: str
@@ -39,7 +39,7 @@ class Attempt:
 
 async def send(
     destinations: Destinations, url: str, secret: str, event: Event, now: float, *, seconds: float = ATTEMPT_SECONDS
-) -> Attempt:
+) -> DeliveryAttempt:
     """Post an event. It follows no redirect, uses no proxy, and doesn't read the answer's body."""
     # Late, because functions start faster without httpx.
     import httpx
@@ -56,21 +56,23 @@ async def send(
         async with asyncio.timeout(seconds):
             return await _post(destinations, target, headers, body, now)
     except Forbidden as error:
-        return Attempt(error.message)
+        return DeliveryAttempt(error.message)
     except TimeoutError:
-        return Attempt(f"the receiver did not answer within {seconds:g} seconds")
+        return DeliveryAttempt(f"the receiver did not answer within {seconds:g} seconds")
     except (httpx.ConnectError, httpx.ConnectTimeout) as error:
         is_untrusted = "CERTIFICATE_VERIFY_FAILED" in str(error)
-        return Attempt(f"can't connect to {headers['host']}" + ": its certificate is not trusted" * is_untrusted)
+        return DeliveryAttempt(
+            f"can't connect to {headers['host']}" + ": its certificate is not trusted" * is_untrusted
+        )
     except (httpx.TransportError, ssl.SSLError):
-        return Attempt("the receiver sent no valid HTTP answer")
+        return DeliveryAttempt("the receiver sent no valid HTTP answer")
     except OSError:
-        return Attempt(f"can't find the host {target.host}")
+        return DeliveryAttempt(f"can't find the host {target.host}")
 
 
 async def _post(
     destinations: Destinations, url: httpx.URL, headers: Mapping[str, str], body: bytes, now: float
-) -> Attempt:
+) -> DeliveryAttempt:
     import httpx
 
     from polyshare.transport.checked import CheckedTransport
@@ -80,7 +82,7 @@ async def _post(
         answer = await transport.handle_async_request(request)
         await answer.aclose()
     detail = f"the receiver answered {answer.status_code}" + ": redirects are not followed" * answer.is_redirect
-    return Attempt(detail, answer.status_code, _seconds_to_wait(answer.headers.get("retry-after", ""), now))
+    return DeliveryAttempt(detail, answer.status_code, _seconds_to_wait(answer.headers.get("retry-after", ""), now))
 
 
 def _seconds_to_wait(retry_after: str, now: float) -> float:

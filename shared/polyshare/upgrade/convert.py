@@ -33,7 +33,7 @@ from polyshare.upgrade.check import checked_files
 from polyshare.upgrade.former import Former, Row
 
 
-class Converter:
+class AssetConverter:
     """Converts assets, each after those that it links to."""
 
     def __init__(self, former: Former, ports: Ports) -> None:

@@ -23,7 +23,7 @@ from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Bucket, Store, TrustRoot
 from polyshare.settings import Settings
 from polyshare.upgrade.check import check_record
-from polyshare.upgrade.convert import Converter
+from polyshare.upgrade.convert import AssetConverter
 from polyshare.upgrade.former import Former
 from polyshare.upgrade.history import copy_history
 
@@ -57,7 +57,7 @@ def clear_journal(store: Store) -> None:
 
 
 def _convert(former: Former, root: TrustRoot, ports: Ports, say: Say) -> None:
-    ids, converter = former.registered(), Converter(former, ports)
+    ids, converter = former.registered(), AssetConverter(former, ports)
     if not ports.ledger().asset(root.registry).code:
         raise Misconfigured("the old trust root's registry is not on this chain: check POLYSHARE_LEDGER_RPC")
     _begin(ports, set(ids))

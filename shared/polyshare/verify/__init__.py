@@ -37,7 +37,7 @@ from polyshare.verify.document import content_of, files_of
 from polyshare.verify.freshness import with_freshness
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
-from polyshare.verify.lookup import Profile, Registry
+from polyshare.verify.lookup import DocumentSource, Profile
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
 from polyshare.verify.report import Check as Check
 from polyshare.verify.report import CheckName
@@ -98,7 +98,7 @@ def verify(
     path: Path,
     trust_root: TrustRoot | Profile | None = None,
     *,
-    client: Registry | None = None,
+    client: DocumentSource | None = None,
     source: ProofSource | None = None,
     proof: Path | None = None,
     progress: Progress | None = None,

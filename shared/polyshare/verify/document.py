@@ -15,7 +15,7 @@ from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import reference_of
 from polyshare.domain.hashing import Digest
 from polyshare.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
-from polyshare.domain.listing import Contents, Listed, Listing
+from polyshare.domain.listing import Contents, FileList, ListedFile
 from polyshare.domain.manifest import LIST, Entry, Manifest
 from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
@@ -87,7 +87,7 @@ def check_content(content: ContentDocument) -> None:
         check(_entry(file).leaf, proof.index, content.total, hashes, bytes.fromhex(content.root))
 
 
-def check_listing(document: AssetDocument, listing: Listing) -> Contents:
+def check_listing(document: AssetDocument, listing: FileList) -> Contents:
     """Raises Mismatch or Invalid unless this is the list of an asset's files, if they are in packs."""
     content = content_of(document)
     assert content is not None
@@ -97,14 +97,14 @@ def check_listing(document: AssetDocument, listing: Listing) -> Contents:
     return contents
 
 
-def listed_files(document: AssetDocument, folder: Path) -> Sequence[Listed]:
+def listed_files(document: AssetDocument, folder: Path) -> Sequence[ListedFile]:
     """The files of an asset: in the document, or in the list beside it."""
     manifest = manifest_of(files_of(document))
     if not manifest.is_packed:
-        return list(Listing.of(manifest))
+        return list(FileList.of(manifest))
     with (folder / LIST).open("rb") as file:
-        files = list(Listing.read(file))
-    check_listing(document, Listing(files.__iter__))
+        files = list(FileList.read(file))
+    check_listing(document, FileList(files.__iter__))
     return files
 
 
@@ -116,7 +116,7 @@ def has_incomplete_files(folder: Path) -> bool:
         return not isinstance(error, FileNotFoundError)
 
 
-def only(document: AssetDocument, listing: Listing, wanted: Callable[[str], bool]) -> AssetDocument:
+def only(document: AssetDocument, listing: FileList, wanted: Callable[[str], bool]) -> AssetDocument:
     """A document that lists only some of the files, with a proof for each. Raises Invalid if there are none."""
     content = content_of(document)
     if content is None or content.total is not None:

@@ -14,7 +14,7 @@ from polyshare.disk.hashing import hash_files, sha256_files
 from polyshare.disk.progress import Progress, Silent, with_progress
 from polyshare.disk.scan import scan
 from polyshare.domain import decoding
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Undecided
@@ -31,7 +31,7 @@ from polyshare.verify.document import (
     refuse_duplicate_keys,
     sealed_count,
 )
-from polyshare.verify.lookup import Registry
+from polyshare.verify.lookup import DocumentSource
 from polyshare.verify.migrated import current_document, read_former
 from polyshare.verify.report import Check, CheckName, Outcome
 
@@ -52,7 +52,7 @@ class LocalFiles:
 
 def identify(
     path: Path,
-    client: Registry | None,
+    client: DocumentSource | None,
     progress: Progress | None,
     document: Path | None = None,
     *,
@@ -101,7 +101,7 @@ def _place(path: Path) -> tuple[Path, str] | None:
 
 
 def _documented(
-    folder: Path, inner: str, client: Registry | None, progress: Progress, partial: bool, file: Path | None = None
+    folder: Path, inner: str, client: DocumentSource | None, progress: Progress, partial: bool, file: Path | None = None
 ) -> LocalFiles:
     """Check the files of a fetched folder, or only the file or subfolder `inner`."""
     document = _read(file or folder / DOCUMENT, client)
@@ -128,7 +128,7 @@ def _documented(
 class _Comparison:
     """How the files of a folder differ from those of an asset."""
 
-    present: Sequence[Listed]
+    present: Sequence[ListedFile]
     changed: Sequence[str]
     missing: Sequence[str]
     extra: Sequence[str]
@@ -148,7 +148,7 @@ class _Comparison:
 
 
 def _compare(
-    folder: Path, inner: str, expected: Iterable[Listed], ignored: set[str], progress: Progress
+    folder: Path, inner: str, expected: Iterable[ListedFile], ignored: set[str], progress: Progress
 ) -> _Comparison:
     """Hash the files at or below `inner`, and compare them with the expected ones."""
 
@@ -156,7 +156,7 @@ def _compare(
         return not inner or path == inner or path.startswith(inner + "/")
 
     regular, special = _below(folder)
-    present, missing = list[Listed](), list[str]()
+    present, missing = list[ListedFile](), list[str]()
     for file in expected:
         if not is_meant(file.path):
             continue
@@ -195,7 +195,7 @@ def _matching(
     return LocalFiles(document, [Check(CheckName.FILES, Outcome.PROVEN, detail)], partial=total != checked)
 
 
-def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) -> LocalFiles:
+def _alone(path: Path, file: Path, client: DocumentSource | None, progress: Progress) -> LocalFiles:
     """Check a file that was sent without the others of its asset, perhaps under another name."""
     document = _read(file, client)
     if isinstance(document, Check):
@@ -218,7 +218,7 @@ def _alone(path: Path, file: Path, client: Registry | None, progress: Progress) 
     )
 
 
-def _unnamed(path: Path, client: Registry | None, progress: Progress) -> LocalFiles:
+def _unnamed(path: Path, client: DocumentSource | None, progress: Progress) -> LocalFiles:
     """Check a file or folder without a document: the registry searches for its content, or for a file's SHA-256."""
     if client is None:
         return LocalFiles(None, [Check(CheckName.FILES, Outcome.OPEN, f"there is no {DOCUMENT} to identify the asset")])
@@ -252,7 +252,7 @@ def _root_of(found: Sequence[tuple[str, str]], progress: Progress) -> str:
     return content_root(Entry(name, one.digest) for (name, _), one in zip(found, hashed, strict=True)).hex()
 
 
-def _match(client: Registry, asset: str, known: str, alone: bool, checks: Sequence[Check]) -> LocalFiles | None:
+def _match(client: DocumentSource, asset: str, known: str, alone: bool, checks: Sequence[Check]) -> LocalFiles | None:
     """Compare a search result with a content root, or with the SHA-256 of a file that is `alone`."""
     try:
         document = client.document(asset)
@@ -269,7 +269,7 @@ def _match(client: Registry, asset: str, known: str, alone: bool, checks: Sequen
     return LocalFiles(document, checks)
 
 
-def _read(path: Path, client: Registry | None) -> AssetDocument | Check:
+def _read(path: Path, client: DocumentSource | None) -> AssetDocument | Check:
     try:
         if path.stat().st_size > LARGEST_DOCUMENT:
             return Check(CheckName.FILES, Outcome.OPEN, f"{path} is too large to be read")

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from polyshare import api
-    from polyshare.domain.listing import Listing
+    from polyshare.domain.listing import FileList
     from polyshare.ports import TrustRoot
 
 
@@ -19,7 +19,7 @@ class Profile(Protocol):
     def trust_root(self) -> TrustRoot | None: ...
 
 
-class Registry(Protocol):
+class DocumentSource(Protocol):
     @property
     def profile(self) -> Profile: ...
 
@@ -27,7 +27,7 @@ class Registry(Protocol):
 
     def document(self, ref: str) -> api.AssetDocument: ...
 
-    def files(self, ref: api.AssetDocument) -> Listing: ...
+    def files(self, ref: api.AssetDocument) -> FileList: ...
 
     def list(self, *, sha256: str) -> api.Listing: ...
 

@@ -14,7 +14,7 @@ from polyshare.domain import decoding
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FIELDS, FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Undecided
-from polyshare.verify.lookup import Registry
+from polyshare.verify.lookup import DocumentSource
 
 
 class _Relative(msgspec.Struct):
@@ -55,7 +55,7 @@ def read_former(data: bytes) -> FormerDocument | None:
     return former if former.lineage else None
 
 
-def current_document(former: FormerDocument, client: Registry | None) -> AssetDocument:
+def current_document(former: FormerDocument, client: DocumentSource | None) -> AssetDocument:
     """The asset's document from the upgraded registry. Raises Undecided without it, Mismatch or Invalid."""
     needs = "these files were fetched in format 1, so their new record is needed"
     if client is None:

@@ -1,6 +1,6 @@
 """uvicorn's HTTP protocol with limits for slow clients and long headers.
 
-Use it with `uvicorn --http polyshare.web.connection:Connection`.
+Use it with `uvicorn --http polyshare.web.connection:LimitedProtocol`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Any
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 
-class Connection(HttpToolsProtocol):
+class LimitedProtocol(HttpToolsProtocol):
     """Closes if headers are too long or late, or if the client stops sending the body.
 
     There is no time limit while the server works on or sends a response, or while it pauses reading.

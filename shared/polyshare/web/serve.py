@@ -21,7 +21,7 @@ from functions_framework.aio import create_asgi_app
 from polyshare import bootstrap
 from polyshare.errors import Misconfigured, PolyshareError
 from polyshare.telemetry import logs
-from polyshare.web.connection import Connection
+from polyshare.web.connection import LimitedProtocol
 
 _SHUTDOWN_SECONDS = 25  # for requests in flight: by default, Kubernetes kills a container after 30
 
@@ -40,7 +40,7 @@ def main() -> int:
         make(function, str(source(function)), "http"),
         host="",  # all addresses, of both versions of IP
         port=port,
-        http=Connection,
+        http=LimitedProtocol,
         lifespan="off",
         log_config=None,
         access_log=False,

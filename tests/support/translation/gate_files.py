@@ -34,12 +34,12 @@ REFUSED = {"empty.txt": "", "numbers.csv": "1,2\n3,4\n", "only-header.csv": "tex
 
 def _samples(path, takes, report=None):
     from polyshare.data.files import sources
-    from polyshare.data.report import Report
+    from polyshare.data.report import ReadingReport
     from polyshare.inference.pretrained import media
     from polyshare.inference.pretrained.preprocessing import Preprocessor
 
     model = Preprocessor(path.parent, {"takes": [takes], "task": "classification"})
-    return list(media.stream(sources.find(path, path.name), model, report or Report(), {}))
+    return list(media.stream(sources.find(path, path.name), model, report or ReadingReport(), {}))
 
 
 def texts(folder):

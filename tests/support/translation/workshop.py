@@ -14,7 +14,8 @@ from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_TELEMETRY, Finished, Prepared, Run, never
 from polyshare.translation import pipeline, translators
-from polyshare.translation.pipeline import Options, Translated
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.pipeline import Translated
 from tests.support.paths import CACHE, ROOT
 from tests.support.translation import declared
 from tests.support.translation.models import real_data
@@ -59,10 +60,10 @@ class Workshop:
     converted: Path | None = None  # an earlier conversion to reuse
     limits: Limits = LIMITS
     beside: bool = True
-    find: Callable[..., translators.Native] = translators.find
+    find: Callable[..., translators.NativeModel] = translators.find
     prepare: Callable[[str], Prepared] = prepare
 
-    def translate(self, trained: Path, options: Options | None = None, *, test: bool = True) -> Translated:
+    def translate(self, trained: Path, options: ConversionOptions | None = None, *, test: bool = True) -> Translated:
         self.folder.mkdir(parents=True, exist_ok=True)
         for path in (trained / "model").rglob("*"):
             path.chmod(path.stat().st_mode | 0o444)  # as a job's fetch step does; safetensors files are private

@@ -16,7 +16,7 @@ import pytest
 from joserfc import jws, jwt
 from joserfc.jwk import ECKey, KeySet, RSAKey
 
-from polyshare.auth.tokens import AUDIENCE, Authenticator, Issuer
+from polyshare.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
 from polyshare.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 from polyshare.web.access.callers import caller_of
@@ -123,7 +123,11 @@ def test_header_fields_of_the_issuer_are_ignored_unless_they_are_critical(http: 
 
 def test_token_whose_groups_were_left_out_is_refused(http: HttpWorld, tmp_path: Path) -> None:
     """It would have no roles, and so revoke the tokens that its user created."""
-    http.use(authenticator=Authenticator(Issuer(ISSUER, str(tmp_path / "jwks.json"), groups={"ml": {"acme": "admin"}})))
+    http.use(
+        authenticator=TokenAuthenticator(
+            AcceptedIssuer(ISSUER, str(tmp_path / "jwks.json"), groups={"ml": {"acme": "admin"}})
+        )
+    )
     assert "too many" in check_refused(http, http.token(_claim_names={"groups": "src1"}))
 
 
@@ -192,8 +196,8 @@ def test_token_roles_apply_only_to_their_organisation(http: HttpWorld) -> None:
 
 def test_missing_key_set_is_an_internal_error(http: HttpWorld, tmp_path: Path) -> None:
     with pytest.raises(Misconfigured, match="POLYSHARE_JWKS_FILE"):
-        Authenticator(Issuer(ISSUER, str(tmp_path / "nothing.json"))).caller(f"Bearer {http.token()}", NOW)
-    http.use(authenticator=Authenticator(Issuer(ISSUER, str(tmp_path / "nothing.json"))))
+        TokenAuthenticator(AcceptedIssuer(ISSUER, str(tmp_path / "nothing.json"))).caller(f"Bearer {http.token()}", NOW)
+    http.use(authenticator=TokenAuthenticator(AcceptedIssuer(ISSUER, str(tmp_path / "nothing.json"))))
     reply = http.call("catalogue", "GET")
     assert (reply.status, reply.problem) == (500, "internal")
     assert "nothing.json" not in reply.body.decode()
@@ -233,7 +237,7 @@ class LocalIssuer:
 def test_issuer_keys_are_cached_and_new_keys_are_fetched() -> None:
     first, second = (ECKey.generate_key("P-256", {"kid": kid}) for kid in ("first", "second"))
     issuer = LocalIssuer(first)
-    authenticator = Authenticator(Issuer(issuer.url))
+    authenticator = TokenAuthenticator(AcceptedIssuer(issuer.url))
     for _ in range(3):
         assert authenticator.caller(f"Bearer {issuer.token(first, 'first')}", NOW).organisations == {
             "acme": Role.READER
@@ -247,7 +251,7 @@ def test_issuer_keys_are_cached_and_new_keys_are_fetched() -> None:
 def test_forged_tokens_do_not_flood_the_issuer() -> None:
     key, other = (ECKey.generate_key("P-256", {"kid": "first"}) for _ in range(2))
     issuer = LocalIssuer(key)
-    authenticator = Authenticator(Issuer(issuer.url))
+    authenticator = TokenAuthenticator(AcceptedIssuer(issuer.url))
     for number in range(50):
         with pytest.raises(Unauthenticated):
             authenticator.caller(f"Bearer {issuer.token(other, 'first')}{number}", NOW + number / 100)
@@ -257,7 +261,7 @@ def test_forged_tokens_do_not_flood_the_issuer() -> None:
 def test_slow_issuer_holds_up_nobody() -> None:
     key = ECKey.generate_key("P-256", {"kid": "first"})
     slow, other = LocalIssuer(key), LocalIssuer(key)
-    authenticator = Authenticator(Issuer(slow.url), Issuer(other.url))
+    authenticator = TokenAuthenticator(AcceptedIssuer(slow.url), AcceptedIssuer(other.url))
     authenticator.caller(f"Bearer {slow.token(key, 'first')}", NOW)
     slow.answers.clear()
     tokens, began = [issuer.token(key, "first") for issuer in (slow, slow, other)], time.monotonic()
@@ -291,16 +295,16 @@ def test_unavailable_issuer_is_reported() -> None:
     issuer = LocalIssuer()
     token = issuer.token(ECKey.generate_key("P-256"), "first")
     with pytest.raises(Unavailable, match=issuer.url):
-        Authenticator(Issuer(issuer.url)).caller(f"Bearer {token}", NOW)
+        TokenAuthenticator(AcceptedIssuer(issuer.url)).caller(f"Bearer {token}", NOW)
 
 
 def test_roles_come_from_the_groups_of_the_issuer(http: HttpWorld, tmp_path: Path) -> None:
     groups = {"ml": {"acme": "publisher"}, "leads": {"acme": "admin", "lab": "reader"}, "all": {"acme": "reader"}}
-    issuer = Issuer(ISSUER, str(tmp_path / "jwks.json"), "registry", groups, "teams")
+    issuer = AcceptedIssuer(ISSUER, str(tmp_path / "jwks.json"), "registry", groups, "teams")
 
     def roles(**claims: Any) -> dict[str, Role]:
         token = http.token(aud="registry", **claims)
-        return dict(Authenticator(issuer).caller(f"Bearer {token}", NOW).organisations)
+        return dict(TokenAuthenticator(issuer).caller(f"Bearer {token}", NOW).organisations)
 
     assert roles(teams=["ml", "all", "chess"]) == {"acme": Role.PUBLISHER}
     assert roles(teams=["all", "leads"]) == {"acme": Role.ADMIN, "lab": Role.READER}
@@ -308,4 +312,4 @@ def test_roles_come_from_the_groups_of_the_issuer(http: HttpWorld, tmp_path: Pat
     assert roles(groups=["ml"]) == {}, "only the claim that is configured counts"
     assert roles(orgs={"acme": "admin"}) == {}, "the issuer decides about groups, not about roles"
     with pytest.raises(Unauthenticated, match="audience"):
-        Authenticator(issuer).caller(f"Bearer {http.token(teams=['ml'])}", NOW)
+        TokenAuthenticator(issuer).caller(f"Bearer {http.token(teams=['ml'])}", NOW)

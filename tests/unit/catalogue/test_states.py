@@ -8,12 +8,12 @@ import sqlalchemy as sa
 
 from polyshare.catalogue import tables
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
-from polyshare.catalogue.jobs import Job, JobState, get_job, move_job
+from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.domain.assets import State
 from tests.support.world import World
 
 
-@pytest.mark.parametrize(("table", "kind"), [(tables.assets, Asset), (tables.jobs, Job)])
+@pytest.mark.parametrize(("table", "kind"), [(tables.assets, Asset), (tables.jobs, JobRow)])
 def test_row_types_match_the_table_columns(table: sa.Table, kind: type[msgspec.Struct]) -> None:
     assert [field.name for field in msgspec.structs.fields(kind)] == [column.name for column in table.columns]
 

@@ -6,7 +6,7 @@ import pytest
 
 from polyshare.data.files import formats, sources
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from tests.support.parcels import features, parcels, read, text
 
 ROWS = parcels()
@@ -16,7 +16,7 @@ STATE = HEAD + "@attribute state{ok, 'worn out', \"it's, 5%\"}\n@data\n"
 
 def table(tmp_path, content, name="a.arff"):
     (tmp_path / name).write_text(content)
-    report = Report()
+    report = ReadingReport()
     found = formats.read(sources.Source(name, tmp_path / name), Options(), report)
     return {name: cells.to_pylist() for name, cells in found.columns.items()}, "\n".join(report.text())
 

@@ -8,14 +8,18 @@ import pytest
 
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from tests.support.measurements import csv, meter, notes, ordinary
 from tests.support.parcels import read, write
 
 
 def as_in_run(folder, trained, data):
     signature = {"inputs": [{"name": "X", "dtype": "float64", "shape": [None, None]}], **trained.rules}
-    return Reader.of(signature, Report()).read(Source("a.csv", write(folder, {"a.csv": data}) / "a.csv")).arrays["X"]
+    return (
+        Reader.of(signature, ReadingReport())
+        .read(Source("a.csv", write(folder, {"a.csv": data}) / "a.csv"))
+        .arrays["X"]
+    )
 
 
 def advice(report):

@@ -6,7 +6,7 @@ import pytest
 
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from tests.support.parcels import (
     HEADER,
     changed,
@@ -32,7 +32,7 @@ def signature(request, tmp_path_factory):
 
 
 def values(folder, signature, data, name="rows.csv", **parameters):
-    report = Report()
+    report = ReadingReport()
     found = Reader.of(signature, report, parameters).read(Source(name, write(folder, {name: data}) / name))
     return found.arrays["X"].tolist(), "\n".join(report.text())
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from polyshare.data.intervals import intervals
-from polyshare.data.scores import Answers, ClassScores, metrics
+from polyshare.data.scores import ClassScores, LabelledAnswers, metrics
 
 SAMPLES = 300
 
@@ -13,7 +13,7 @@ def classes(shares, accuracy):
     def draw(chance, rows):
         true = chance.choice(len(shares), rows, p=shares)
         other = (true + chance.integers(1, len(shares), rows)) % len(shares)
-        return Answers(true, np.where(chance.random(rows) < accuracy, true, other), true, classifies=True)
+        return LabelledAnswers(true, np.where(chance.random(rows) < accuracy, true, other), true, classifies=True)
 
     return draw
 
@@ -21,7 +21,7 @@ def classes(shares, accuracy):
 def quantities(noise):
     def draw(chance, rows):
         predicted = chance.normal(size=rows)
-        return Answers(predicted + noise(chance, rows), predicted, predicted, classifies=False)
+        return LabelledAnswers(predicted + noise(chance, rows), predicted, predicted, classifies=False)
 
     return draw
 
@@ -51,13 +51,13 @@ def test_intervals_cover_the_true_metrics(population, rows, least, most):
 
 def test_accuracy_has_wilsons_interval():
     true = np.zeros(263, int)
-    answers = Answers(true, 1 * (np.arange(263) >= 81), true, classifies=True)
+    answers = LabelledAnswers(true, 1 * (np.arange(263) >= 81), true, classifies=True)
     assert intervals(answers, measured(answers))["accuracy"] == pytest.approx((0.2553, 0.3662), abs=1e-4)  # Newcombe
 
 
 def test_perfect_classifier_on_few_rows_is_still_uncertain():
     true = np.arange(10) % 2
-    answers = Answers(true, true, true, classifies=True)
+    answers = LabelledAnswers(true, true, true, classifies=True)
     for low, high in intervals(answers, measured(answers)).values():
         assert (0.55 < low < 0.75, high) == (True, 1)
 
@@ -66,7 +66,7 @@ def test_perfect_classifier_on_few_rows_is_still_uncertain():
     ("true", "predicted"), [([1], [2]), ([1, 2], [1, 2]), ([3, 3], [1, 2]), ([0, 1e90], [1e-90, 0])]
 )
 def test_degenerate_quantities_have_finite_intervals_around_their_values(true, predicted):
-    answers = Answers(np.array(true, float), np.array(predicted, float), np.array(true), classifies=False)
+    answers = LabelledAnswers(np.array(true, float), np.array(predicted, float), np.array(true), classifies=False)
     values = measured(answers)
     for name, (low, high) in intervals(answers, values).items():
         assert -np.inf < low <= values[name] <= high < np.inf
@@ -81,7 +81,7 @@ def ranked(shares, separation, hidden=0.0):
         shown = np.where(chance.random(rows) < hidden, 0, true)
         logits = chance.normal(size=(rows, len(shares))) + separation * np.eye(len(shares))[shown]
         scores = ClassScores.of(np.arange(len(shares)), logits)
-        return Answers(true, logits.argmax(1), true, True, scores, positive=1 if len(shares) == 2 else None)
+        return LabelledAnswers(true, logits.argmax(1), true, True, scores, positive=1 if len(shares) == 2 else None)
 
     return draw
 

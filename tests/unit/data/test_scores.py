@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 from polyshare.data.previous import previous_rows
-from polyshare.data.scores import Answers, Previous, baseline
+from polyshare.data.scores import LabelledAnswers, Previous, baseline
 
 SPAM = np.array(["ham"] * 870 + ["spam"] * 130)
 
 
 def answers(true, predicted):
     classifies = true.dtype.kind == "U"
-    return Answers(true, predicted, baseline(true, len(true), classifies=classifies), classifies)
+    return LabelledAnswers(true, predicted, baseline(true, len(true), classifies=classifies), classifies)
 
 
 def test_filter_that_always_says_ham_is_no_better_than_its_baseline():

@@ -1,6 +1,6 @@
 """The stored reports of released trainers stay readable."""
 
-from polyshare.data.report import Line, Report, Topic
+from polyshare.data.report import Line, ReadingReport, Topic
 from polyshare.data.stored_report import StoredReport
 
 STORED = """\
@@ -14,7 +14,7 @@ warning: 3 rows repeat: see line 7"""
 
 
 def test_report_is_written_in_the_stored_form_and_order():
-    report = Report()
+    report = ReadingReport()
     report.warn("3 rows repeat: see line 7")
     for line in StoredReport(STORED).without(Topic.WARNING):
         report.add(Topic(line.topic), line.text)

@@ -8,7 +8,7 @@ import pytest
 
 from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 
 WORDS = {"spellings": {"NA": "", "Linz": " Linz"}, "empty": '""'}
 DATES = {"dates": True}
@@ -20,7 +20,7 @@ def read(folder, name, content, rule):
     else:
         (folder / name).write_text(content)
     signature = {"inputs": [{"name": "a", "dtype": "string", "shape": [None, 1]}], "texts": rule and {"a": [rule]}}
-    return Reader.of(signature, Report()).read(Source(name, folder / name)).arrays["a"].ravel().tolist()
+    return Reader.of(signature, ReadingReport()).read(Source(name, folder / name)).arrays["a"].ravel().tolist()
 
 
 def test_words_for_missing_values_count_only_in_files_without_types_and_only_with_a_rule(tmp_path):

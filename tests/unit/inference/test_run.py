@@ -14,7 +14,7 @@ from polyshare.cli import main
 from polyshare.errors import Invalid
 from polyshare.hardware import unsandboxed
 from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputFile, NotRun
+from polyshare.hardware.run import InputPath, NotRun
 from tests.support.echo_model import echo_model
 from tests.support.parcels import HEADER, changed, parcels, text, write
 from tests.support.paths import VECTORS
@@ -36,7 +36,7 @@ def columns(tmp_path):
 
 @pytest.fixture
 def file(tmp_path):
-    return lambda name, content, input="": InputFile(input, write(tmp_path, {name: content}) / name)
+    return lambda name, content, input="": InputPath(input, write(tmp_path, {name: content}) / name)
 
 
 def run(model, *inputs, **more):
@@ -54,7 +54,7 @@ def test_inputs_can_be_arrays_rows_or_tables(dense, columns, file, tmp_path):
         [file("rows.json", '[{"count": 1, "word": "a"}, {"count": 2, "word": "b"}]')],
         [file("columns.json", '{"count": [1, 2], "word": ["a", "b"]}')],
         [file("table.csv", "other,word,count\n9,a,1\n9,b,2\n")],
-        [InputFile("count", tmp_path / "c.npy"), file("w.json", '["a", "b"]', "word")],
+        [InputPath("count", tmp_path / "c.npy"), file("w.json", '["a", "b"]', "word")],
     ):
         answers = {output.name: output.values for output in run(columns, *given).outputs}
         assert answers == {"count_out": ["1", "2"], "word_out": ["a", "b"]}
@@ -110,7 +110,7 @@ def test_kept_values_have_their_own_types(columns, file, tmp_path):
     rows = pa.table({"count": [1, 2], "word": ["a", "b"], **kept})
     pyarrow.parquet.write_table(rows.append_column("on", [[datetime.date(2024, 1, 31)] * 2]), tmp_path / "a.parquet")
     lines = file("a.jsonl", "\n".join(map(json.dumps, rows.to_pylist())))
-    for given in (lines, InputFile("", tmp_path / "a.parquet")):
+    for given in (lines, InputPath("", tmp_path / "a.parquet")):
         run(columns, given, output=tmp_path / "out.parquet", keep=list(kept))
         found = pyarrow.parquet.read_table(tmp_path / "out.parquet").to_pydict()
         assert found == {"line_": [1, 2], **kept, "count_out": [1, 2], "word_out_": ["a", "b"]}
@@ -129,7 +129,7 @@ def test_keep_needs_the_column_and_tables(dense, file, tmp_path):
 
 def test_rows_of_a_folder_have_their_file_and_line(tmp_path):
     folder = write(tmp_path / "new", {"a.csv": text(parcels(2)), "b.csv": text(parcels(1))})
-    ran = run(LATE, InputFile("", folder))
+    ran = run(LATE, InputPath("", folder))
     assert [(row["file"], row["line"]) for row in ran.rows] == [
         ("new/a.csv", "2"),
         ("new/a.csv", "3"),

@@ -16,7 +16,7 @@ PARAMETERS = {"epochs": 3, "name": "x", "flag": True, "layers": [1, 2]}
 
 
 def test_hyperparameters_are_strings_as_in_sagemaker(tmp_path: Path) -> None:
-    layout = contract.Layout(tmp_path)
+    layout = contract.JobFolders(tmp_path)
     layout.make()
     contract.write_config(layout, PARAMETERS, ["train"])
     written = json.loads((layout.config / "hyperparameters.json").read_text())
@@ -39,7 +39,7 @@ def test_environment_variables_match_the_sagemaker_toolkit() -> None:
 
 
 def test_only_model_output_and_checkpoints_are_writable(tmp_path: Path) -> None:
-    layout = contract.Layout(tmp_path)
+    layout = contract.JobFolders(tmp_path)
     layout.make()
     layout.code.mkdir()
     seen = {mount.inside: mount.writable for mount in contract.mounts(layout, ["train"])}
@@ -54,7 +54,7 @@ def test_only_model_output_and_checkpoints_are_writable(tmp_path: Path) -> None:
 
 
 def test_program_comes_from_source_then_environment_then_image(tmp_path: Path) -> None:
-    layout = contract.Layout(tmp_path)
+    layout = contract.JobFolders(tmp_path)
     layout.make()
     assert contract.command(Prepared("uv:x"), layout, None) == ("python", "/opt/polyshare/programs/train.py", "train")
     assert contract.command(Prepared("oci:x", image="x"), layout, None) == ("train",)
@@ -68,7 +68,7 @@ def test_program_comes_from_source_then_environment_then_image(tmp_path: Path) -
 @pytest.mark.parametrize("name", ["../x", "", "a/b", "a b"])
 def test_invalid_channel_names_are_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(Invalid, match="channel"):
-        contract.Layout(tmp_path).channel(name)
+        contract.JobFolders(tmp_path).channel(name)
 
 
 def test_oversized_parameters_are_refused() -> None:

@@ -26,8 +26,8 @@ PROGRAM = """
 import sys
 from pathlib import Path
 from polyshare.jobs.local import Daemon
-from polyshare.sandbox.gpus import Card
-card = Card("Tesla V100", (7, 0), Path("/dev/full"))
+from polyshare.sandbox.gpus import GraphicsCard
+card = GraphicsCard("Tesla V100", (7, 0), Path("/dev/full"))
 Daemon(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), gpus=(card.device,), cards=[card]).run()
 """
 BUSY = b"""

@@ -2,13 +2,13 @@ from __future__ import annotations
 
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry
-from polyshare.jobs.record import Record, comparable
+from polyshare.jobs.record import RunRecord, comparable
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Wheel
 
 
-def record(job: str, started: float, threads: str = "1") -> Record:
-    return Record(
+def record(job: str, started: float, threads: str = "1") -> RunRecord:
+    return RunRecord(
         job=job,
         attempt=1,
         action="train",

@@ -11,11 +11,11 @@ import pytest
 
 from polyshare.domain.metadata import check_fields
 from polyshare.jobs import results
-from polyshare.jobs.contract import Layout
+from polyshare.jobs.contract import JobFolders
 
 
 def fields(work: Path, text: str) -> dict[str, Any]:
-    layout = Layout(work)
+    layout = JobFolders(work)
     layout.make()
     (layout.output / "metrics.json").write_text(text, "utf-8-sig")
     return check_fields(results.metadata(layout))
@@ -47,7 +47,7 @@ def test_unreadable_file_is_named(text: str, tmp_path: Path) -> None:
 
 
 def test_evaluation_joins_the_report_unless_it_is_a_link(tmp_path: Path) -> None:
-    layout, report = Layout(tmp_path), tmp_path / "report"
+    layout, report = JobFolders(tmp_path), tmp_path / "report"
     layout.make()
     report.mkdir()
     (tmp_path / "other.json").write_text("{}")

@@ -9,13 +9,13 @@ import pytest
 
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job
-from polyshare.jobs.local.schedule import Grant, Schedule
-from polyshare.jobs.local.spool import Entry
+from polyshare.jobs.local.schedule import Allocation, Schedule
+from polyshare.jobs.local.spool import SpooledJob
 
 
-def entry(number: int, action: Action = Action.TRAIN, **requires: int) -> Entry:
+def entry(number: int, action: Action = Action.TRAIN, **requires: int) -> SpooledJob:
     job = Job(str(number), 1, action, "", "", 0, {name: str(value) for name, value in requires.items()})
-    return Entry(job, number, Path(f"{number}.json"))
+    return SpooledJob(job, number, Path(f"{number}.json"))
 
 
 @pytest.mark.parametrize("cores", [2, 4, 16, 64])
@@ -23,7 +23,7 @@ def test_every_job_gets_the_requested_cores_for_itself(cores: int) -> None:
     chance, schedule = random.Random(cores), Schedule(range(cores))
     sizes = [chance.choice([1, 1, 2, chance.randint(1, cores + 2)]) for _ in range(200)]
     waiting = [entry(n, cpus=size, organisation=chance.randrange(3)) for n, size in enumerate(sizes)]
-    running: list[Grant] = []
+    running: list[Allocation] = []
     while waiting:
         for grant in schedule.admit(waiting):
             assert len(grant.cores) == min(cores, sizes[int(grant.entry.name)])

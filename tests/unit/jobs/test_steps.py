@@ -13,7 +13,7 @@ import pytest
 
 from polyshare.disk import packs
 from polyshare.domain.job import Job
-from polyshare.domain.listing import Contents, Listing
+from polyshare.domain.listing import Contents, FileList
 from polyshare.domain.manifest import LIST, Manifest, is_pack
 from polyshare.errors import Unavailable
 from polyshare.jobs.record import comparable
@@ -56,7 +56,7 @@ def test_many_small_files_are_packed_by_the_ingest_and_unpacked_for_a_training(
     assert manifest.is_packed
     assert len(manifest.entries) < 30
     packed = {entry.path: platform.objects[f"out/{ingest.id}/{entry.path}/1"] for entry in manifest.entries}
-    Contents.of(manifest, Listing.read(io.BytesIO(packed[LIST])))
+    Contents.of(manifest, FileList.read(io.BytesIO(packed[LIST])))
     for entry in manifest.entries:
         if is_pack(entry.path):
             packs.check(packed[entry.path], entry.digest.sha256)

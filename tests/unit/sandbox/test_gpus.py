@@ -70,7 +70,7 @@ def test_wsl_has_a_gpu_if_windows_has_a_driver_for_cuda(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("image", "path"), [("uv:torch", "/usr/local/nvidia/lib64"), ("oci:own", None)])
 def test_environments_find_the_driver_of_gke(tmp_path: Path, image: str, path: str | None) -> None:
-    layout = contract.Layout(tmp_path)
+    layout = contract.JobFolders(tmp_path)
     layout.make()
     run = contract.training(Prepared(image), layout, contract.Invocation(), [], Limits(gpus=1), tmp_path / "log")
     assert run.environ.get("LD_LIBRARY_PATH") == path

@@ -4,7 +4,7 @@ import os
 import threading
 from pathlib import Path
 
-from polyshare.sandbox.supervision.log import Log
+from polyshare.sandbox.supervision.log import JobLog
 
 
 def write_log(path: Path, data: bytes, limit: int) -> tuple[bytes, str]:
@@ -15,7 +15,7 @@ def write_log(path: Path, data: bytes, limit: int) -> tuple[bytes, str]:
             file.write(data)
 
     thread = threading.Thread(target=write)
-    with Log(path, limit) as log:
+    with JobLog(path, limit) as log:
         thread.start()
         while thread.is_alive():
             log.read(reading, 0.05)

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from polyshare.client.connection import Connection
-from polyshare.client.copies import Policy, Registry
+from polyshare.client.copies import CopiedRegistry, Policy
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
 from polyshare.serving.copy_store import CopyStore
@@ -20,7 +20,7 @@ from tests.support.served_model import REF
 
 
 def follower_of(late, profile=None, *, prepare=lambda copy: copy.version, policy=None, ref=REF, folder=None, **options):
-    registry = Registry(Connection(profile or late.profile), policy or Policy(), False, Silent())
+    registry = CopiedRegistry(Connection(profile or late.profile), policy or Policy(), False, Silent())
     store = CopyStore(folder or late.home / "copies", registry.describe(ref))
     store._lock.release()  # as if each follower's process ended before the next one starts
     return Follower(registry, ref, store, prepare, **options)

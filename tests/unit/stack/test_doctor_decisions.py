@@ -10,7 +10,7 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.stack.doctor.api_server import Address, allows
+from polyshare.stack.doctor.api_server import SocketAddress, allows
 from polyshare.stack.doctor.cluster_gpus import describe_gpus, gpu_types
 from polyshare.stack.doctor.diagnosis import check_version
 from polyshare.stack.doctor.preflight.checks import gpu_setting
@@ -65,7 +65,7 @@ def test_version(version: str, well: bool) -> None:
     ],
 )
 def test_egress_rules(rule: dict[str, Any], allowed: bool) -> None:
-    assert allows({"spec": {"egress": [rule]}}, Address("10.0.0.5", 443)) == allowed
+    assert allows({"spec": {"egress": [rule]}}, SocketAddress("10.0.0.5", 443)) == allowed
 
 
 def test_a_broken_network_is_not_taken_for_enforced_policies() -> None:

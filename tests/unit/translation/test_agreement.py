@@ -11,7 +11,7 @@ import pytest
 from polyshare.errors import Invalid
 from polyshare.translation import agreement, certificate, certify
 from polyshare.translation.agreement import Answered, Measured, Measures, Output
-from polyshare.translation.pipeline import Options
+from polyshare.translation.options import ConversionOptions
 
 
 def measures(rows: int = 1000, outside: int = 0, **more: int) -> Measures:
@@ -129,15 +129,15 @@ def test_impossible_counts_are_refused(counts: dict[str, int]) -> None:
 
 
 def test_tolerances_can_only_be_tightened() -> None:
-    tight = Options.from_json({"tolerances": {"float32": {"absolute": 0.0, "relative": 1e-6}}})
+    tight = ConversionOptions.from_json({"tolerances": {"float32": {"absolute": 0.0, "relative": 1e-6}}})
     assert tight.tolerances["float32"].relative == 1e-6
     assert tight.tolerances["float64"] == agreement.TOLERANCES["float64"]
     with pytest.raises(Invalid, match="only be tightened"):
-        Options.from_json({"tolerances": {"float32": {"absolute": 1.0, "relative": 1e-6}}})
+        ConversionOptions.from_json({"tolerances": {"float32": {"absolute": 1.0, "relative": 1e-6}}})
     with pytest.raises(Invalid, match="only be tightened"):
-        Options.from_json({"most_affected": 0.5})
+        ConversionOptions.from_json({"most_affected": 0.5})
     with pytest.raises(Invalid, match="bfloat8"):
-        Options.from_json({"tolerances": {"bfloat8": {"absolute": 0.0, "relative": 0.0}}})
+        ConversionOptions.from_json({"tolerances": {"bfloat8": {"absolute": 0.0, "relative": 0.0}}})
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ def test_tolerances_can_only_be_tightened() -> None:
 )
 def test_invalid_options_are_refused_by_name(options) -> None:
     with pytest.raises(Invalid, match=next(iter(options))):
-        Options.from_json(options)
+        ConversionOptions.from_json(options)
 
 
 def test_published_certificate_schema_is_up_to_date() -> None:

@@ -15,7 +15,7 @@ from polyshare.api import FileDocument
 from polyshare.disk import folder as folder_module
 from polyshare.disk.progress import Silent
 from polyshare.domain.assets import Kind
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import FileList
 from polyshare.domain.manifest import LIST, content_root
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
@@ -49,8 +49,8 @@ class Registry:
         assert ref == self._document.id
         return self._document
 
-    def files(self, document: Any) -> Listing:
-        return Listing.of(manifest_of(files_of(document)))
+    def files(self, document: Any) -> FileList:
+        return FileList.of(manifest_of(files_of(document)))
 
 
 def found(path: Path, client: Any = None, proof: Path | None = None) -> tuple[str, str, Any]:
@@ -183,7 +183,7 @@ def test_many_wrong_files_are_abbreviated(world: World) -> None:
 
 
 def test_part_of_an_asset_has_proofs_and_cannot_be_divided_again(world: World) -> None:
-    listing = Listing.of(manifest_of(files_of(world.model)))
+    listing = FileList.of(manifest_of(files_of(world.model)))
     part = only(world.model, listing, lambda path: True)
     assert part.result is not None
     assert (part.result.content.total, len(part.result.content.proofs)) == (1, 1)

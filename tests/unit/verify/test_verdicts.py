@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from polyshare.api import AssetDocument, LogProof, Relative, RelativeResult
 from polyshare.domain.assets import Kind
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import FileList
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.record import COMPLETED, FAILED, trust_root, trust_root_document
 from polyshare.ports import Log, Result
@@ -63,7 +63,7 @@ def test_listed_files_must_be_there(world: World) -> None:
 def test_total_of_a_partial_proof_is_the_sealed_one(world: World) -> None:
     def part(total: int, **sealed: int) -> dict[str, str]:
         whole = world.add(Kind.DATASET, "four", dict.fromkeys("abcd", b"1"), None, **sealed)
-        document: Any = only(whole, Listing.of(manifest_of(files_of(whole))), "a".__eq__)
+        document: Any = only(whole, FileList.of(manifest_of(files_of(whole))), "a".__eq__)
         document.content.total = total
         return shown(world, document, *"bcd")
 

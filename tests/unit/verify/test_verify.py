@@ -15,7 +15,7 @@ import pytest
 from polyshare.api import AssetDocument
 from polyshare.domain.assets import Kind
 from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import FileList
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
 from polyshare.ledger.proofs.headers import Header
@@ -63,7 +63,7 @@ def test_extra_files_are_a_mismatch(world: Any) -> None:
 
 
 def test_document_can_prove_a_file_without_listing_the_others(world: Any) -> None:
-    listing = Listing.of(manifest_of(files_of(world.dataset)))
+    listing = FileList.of(manifest_of(files_of(world.dataset)))
     part = only(world.dataset, listing, lambda path: path == "train/a.csv")
     assert [file.path for file in part.content.files] == ["train/a.csv"]
     folder = world.fetch(part)

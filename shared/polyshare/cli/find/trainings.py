@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
-from polyshare.domain.log_tail import Follower
+from polyshare.domain.log_tail import LogFollower
 from polyshare.verify.document import facts, side_by_side
 from polyshare.waiting import FOREVER, polls
 
@@ -72,7 +72,7 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
 
 def _news(client: Client, ref: str) -> Iterator[str]:
     """The lines of a job's log, until the job is finished."""
-    follower = Follower()
+    follower = LogFollower()
     for _ in polls(FOREVER, pause=1):
         status = client.status(ref, patience=60)
         text = client.log(status.id) if status.finished else status.log_tail

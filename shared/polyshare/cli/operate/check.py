@@ -20,7 +20,7 @@ from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.context import Ports
-    from polyshare.operations.recovery.check import Checked, Damage
+    from polyshare.operations.recovery.check import CheckTally, Damage
 
 
 @click.command()
@@ -66,7 +66,7 @@ def check(
     return 1 if damage else 0
 
 
-def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[Checked, list[Damage]]:
+def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally, list[Damage]]:
     from polyshare.stack.backup.folder import locked
     from polyshare.stack.backup.inspect import inspect, open_backup
     from polyshare.stack.resumable import resumable
@@ -77,7 +77,7 @@ def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[Checked, li
             return checked, inspect(backup, checked, out.progress, save)[1]
 
 
-def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[Checked, list[Damage]]:
+def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[CheckTally, list[Damage]]:
     from polyshare.operations.recovery.check import check as run
     from polyshare.stack.resumable import resumable
 
@@ -90,10 +90,10 @@ def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[Checked, 
 def _registry(out: Output, data: str | None, cluster: bool, namespace: str | None) -> Iterator[Ports]:
     if cluster:
         from polyshare.jobs.argo.kubernetes import KubernetesApi
-        from polyshare.stack.doctor.cluster_access import Seen, cluster_ports, deployed_functions
+        from polyshare.stack.doctor.cluster_access import EarlierResults, cluster_ports, deployed_functions
 
         api = KubernetesApi.of_kubeconfig(namespace or "polyshare")
-        with cluster_ports(Seen(api, deployed_functions(api))) as ports:
+        with cluster_ports(EarlierResults(api, deployed_functions(api))) as ports:
             yield ports
     elif data is None and "POLYSHARE_S3_ENDPOINT" in os.environ and "POLYSHARE_LEDGER_RPC" in os.environ:
         from polyshare.bootstrap import build

@@ -12,7 +12,7 @@ from polyshare.errors import Invalid, NotFound
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
-    from polyshare.sandbox.installed import Environment
+    from polyshare.sandbox.installed import LocalEnvironment
 
 
 @click.group()
@@ -101,7 +101,7 @@ def _warn_of_old_gpus(references: list[str]) -> None:
         echo(f"instead, {cuda.ADVICE}", err=True)
 
 
-def _choose(there: list[Environment], text: str) -> Environment:
+def _choose(there: list[LocalEnvironment], text: str) -> LocalEnvironment:
     name, _, digest = text.removeprefix("uv:").partition("@")
     found = [e for e in there if e.name == name and e.reference.partition("@")[2].startswith(digest)]
     if len(found) == 1:
@@ -112,7 +112,7 @@ def _choose(there: list[Environment], text: str) -> Environment:
     raise NotFound(f"no environment {text} is installed; installed are: {listed or 'none'}")
 
 
-def _size(environment: Environment) -> str:
+def _size(environment: LocalEnvironment) -> str:
     return "-" if environment.size is None else show_bytes(environment.size)
 
 

@@ -24,7 +24,7 @@ from polyshare.ledger.rpc import Nodes, Rpc
 from polyshare.ports import TrustRoot
 
 if TYPE_CHECKING:
-    from polyshare.ledger.chain.deploy import Step
+    from polyshare.ledger.chain.deploy import DeploymentStep
 
 
 def _address(text: str) -> bytes:
@@ -217,7 +217,7 @@ def accept(out: Output, **chosen: Any) -> None:
 
 def _change(
     out: Output,
-    find: Callable[[Rpc, bytes, bytes], Sequence[Step]],
+    find: Callable[[Rpc, bytes, bytes], Sequence[DeploymentStep]],
     *,
     rpc: str | None,
     trust_root: Path | None,
@@ -239,11 +239,11 @@ def _change(
     out.answer(_done(steps, yes), lambda: None)
 
 
-def _done(steps: Sequence[Step], yes: bool) -> dict[str, Any]:
+def _done(steps: Sequence[DeploymentStep], yes: bool) -> dict[str, Any]:
     return {"done": yes or not steps, "steps": [step.what for step in steps]}
 
 
-def _announce(out: Output, node: Rpc, signer: Signer, steps: Sequence[Step], yes: bool) -> None:
+def _announce(out: Output, node: Rpc, signer: Signer, steps: Sequence[DeploymentStep], yes: bool) -> None:
     """Print the steps, the node and the signing account."""
     if not steps:
         out.note("nothing to do")

@@ -10,7 +10,7 @@ from polyshare.cli.output import echo, echo_json
 from polyshare.cli.stack_options import data_option, json_option, served
 
 if TYPE_CHECKING:
-    from polyshare.stack.embedded.caddy import Address
+    from polyshare.stack.embedded.caddy import SiteAddress
 
 
 @click.group()
@@ -23,11 +23,11 @@ def service() -> None:
 @served
 @click.option("--print", "only_print", is_flag=True, help="Print the unit file, and install nothing.")
 @json_option
-def install(data: str | None, port: int | None, address: Address | None, only_print: bool, as_json: bool) -> None:
+def install(data: str | None, port: int | None, address: SiteAddress | None, only_print: bool, as_json: bool) -> None:
     """Start the registry now and at every boot. Installed by root, it gets its own user and /var/lib/polyshare."""
-    from polyshare.stack.embedded.service import Service, default_data, log_command
+    from polyshare.stack.embedded.service import SystemdService, default_data, log_command
 
-    wanted = Service(default_data(data), port, address)
+    wanted = SystemdService(default_data(data), port, address)
     path = None if only_print else wanted.install()
     if as_json:
         echo_json({"unit": wanted.unit(), "path": None if path is None else str(path)})

@@ -128,9 +128,9 @@ def run(out: Output, logs: tuple[str, ...], folder: Path, name: str, host: str, 
 
     Keep the folder: it holds the key and the last signed checkpoints. Without those, a witness can be deceived.
     """
-    from polyshare.ledger.embedded.witness import Signer, serve
+    from polyshare.ledger.embedded.witness import WitnessSigner, serve
 
-    signer = Signer(folder, name, [VerifierKey(log) for log in logs])
+    signer = WitnessSigner(folder, name, [VerifierKey(log) for log in logs])
     with serve(signer, host, port) as server:
         url = f"http://{host}:{server.server_port}"
 

@@ -15,7 +15,7 @@ from polyshare.cli.use.trust import KEPT
 from polyshare.client import Client, Profile
 from polyshare.client.auth import device_flow
 from polyshare.client.auth.browser import open_link
-from polyshare.client.auth.device_flow import Session
+from polyshare.client.auth.device_flow import ProfileToken
 from polyshare.client.join import accept
 from polyshare.client.profile import keep_profile, profile_path, save_profile
 from polyshare.errors import Invalid, printable
@@ -159,7 +159,7 @@ def create(out: Output, name: str, organisation: str | None, role: str, days: fl
 @_json
 def print_(as_json: bool) -> None:
     """Print your own token, for curl and other HTTP clients. It is renewed first if it is about to expire."""
-    if not (own := Session(Profile.read()).token()):
+    if not (own := ProfileToken(Profile.read()).token()):
         raise Invalid("you have no token: run polyshare login")
     if as_json:
         echo_json({"token": own})

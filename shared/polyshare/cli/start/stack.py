@@ -14,7 +14,7 @@ from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
-    from polyshare.stack.embedded.caddy import Address
+    from polyshare.stack.embedded.caddy import SiteAddress
     from polyshare.stack.embedded.up import Running
 
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 @served
 @click.option("--detach", is_flag=True, help="Run in the background, until polyshare down.")
 @json_option
-def up(data: str | None, port: int | None, address: Address | None, detach: bool, as_json: bool) -> None:
+def up(data: str | None, port: int | None, address: SiteAddress | None, detach: bool, as_json: bool) -> None:
     """Run a complete registry on this machine: object store, ledger, database, functions and job runner."""
     from polyshare.stack.embedded.up import up as run
     from polyshare.stack.embedded.up import up_detached

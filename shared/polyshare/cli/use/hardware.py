@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from polyshare.api import AssetDocument
-from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_attest
+from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.document import print_data_report
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register.add import pairs
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from polyshare.client import Client
     from polyshare.hardware.conform import Conformance
     from polyshare.hardware.providers import Target
-    from polyshare.hardware.run import InputFile, RunResult
+    from polyshare.hardware.run import InputPath, RunResult
     from polyshare.sandbox.limits import Limits
     from polyshare.verify import Report
 
@@ -176,7 +176,7 @@ def run(
 @with_json
 @with_attest
 @_on_hardware
-def conform(out: Output, model: str, attest: Attest, target: Target, limits: Callable[[Path], Limits]) -> int:
+def conform(out: Output, model: str, attest: AttestOptions, target: Target, limits: Callable[[Path], Limits]) -> int:
     """Test a translation on this machine's hardware.
 
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
@@ -285,14 +285,14 @@ def _onnx_files(document: AssetDocument) -> list[str]:
     return [file.path for file in files_of(document) if file.path.endswith(".onnx")]
 
 
-def _input_file(text: str) -> InputFile:
-    from polyshare.hardware.run import InputFile
+def _input_file(text: str) -> InputPath:
+    from polyshare.hardware.run import InputPath
 
     name, equals, rest = text.partition("=")
     name, path = (name, Path(rest)) if equals and not Path(text).exists() else ("", Path(text))
     if not path.is_file() and not path.is_dir():
         raise click.BadParameter(f"{path} is not a file or a folder", param_hint="--input")
-    return InputFile(name, path)
+    return InputPath(name, path)
 
 
 def _print_predictions(ran: RunResult, *, is_saved: bool) -> None:

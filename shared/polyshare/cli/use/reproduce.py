@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from polyshare.cli.attestations import COLOURS, Attest, print_attestation, with_attest
+from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Unavailable
@@ -22,7 +22,7 @@ _WORDS = {
 @click.argument("ref")
 @with_json
 @with_attest
-def reproduce(out: Output, ref: str, attest: Attest) -> int:
+def reproduce(out: Output, ref: str, attest: AttestOptions) -> int:
     """Repeat a training or an evaluation on this machine, and compare the files with the registered ones.
 
     The inputs are verified, and the job runs in the same environment without network. Exit code 0: the same

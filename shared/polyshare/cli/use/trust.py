@@ -13,7 +13,7 @@ import msgspec
 from polyshare.cli.output import Output, echo, fields, following, style, when, with_json
 from polyshare.cli.use.trust_root import pinned, read_trust
 from polyshare.client.profile import profile_path, read_profile
-from polyshare.client.proofs.memory import Memory
+from polyshare.client.proofs.memory import CheckpointMemory
 from polyshare.errors import Conflict, Misconfigured
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ports import Log, TrustRoot
@@ -107,7 +107,7 @@ def show(out: Output) -> None:
     if root is None:
         raise Misconfigured("you trust no ledger yet: polyshare trust pin")
     document = _document(root)
-    accepted = Memory(root.finality.key).accepted() if isinstance(root.finality, Log) else []
+    accepted = CheckpointMemory(root.finality.key).accepted() if isinstance(root.finality, Log) else []
 
     def print_text() -> None:
         _print(document)

@@ -16,7 +16,7 @@ from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
 from polyshare.cli.use.trust_root import is_first_use, pinned, read_trust
 from polyshare.domain import decoding
-from polyshare.domain.listing import Listing, write
+from polyshare.domain.listing import FileList, write
 from polyshare.domain.manifest import LIST
 from polyshare.errors import Conflict, Invalid, Misconfigured
 from polyshare.ports import TrustRoot
@@ -130,7 +130,7 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
     out.answer({"file": str(file), "bytes": len(data), "id": document.id}, print_text)
 
 
-def _write_list(listing: Listing, path: Path) -> None:
+def _write_list(listing: FileList, path: Path) -> None:
     """Raises Conflict if the folder is a working copy, which needs its own list of files."""
     data = io.BytesIO()
     write(listing, data)

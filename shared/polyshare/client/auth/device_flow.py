@@ -23,7 +23,7 @@ def sign_in(issuer: str, client: str, scope: str, show: Callable[[str, str], Non
     if "offline_access" in oidc.discover(issuer).get("scopes_supported", ()):
         try:
             return _confirmed(issuer, client, oidc.scope(scope, "offline_access"), show)  # for a refresh token
-        except oidc.Refused as error:  # Keycloak lists the scope also for clients and users who can't have it
+        except oidc.GrantRefused as error:  # Keycloak lists the scope also for clients and users who can't have it
             if error.code not in ("invalid_scope", "not_allowed"):
                 raise
     return _confirmed(issuer, client, oidc.scope(scope), show)
@@ -43,7 +43,7 @@ def _confirmed(issuer: str, client: str, scope: str, show: Callable[[str, str], 
         try:
             answer = oidc.grant(issuer, grant_type=_DEVICE, device_code=code, client_id=client, code_verifier=verifier)
             return _kept(issuer, client, answer)
-        except oidc.Refused as error:
+        except oidc.GrantRefused as error:
             if error.code not in ("authorization_pending", "slow_down"):
                 raise
             if error.code == "slow_down":
@@ -51,7 +51,7 @@ def _confirmed(issuer: str, client: str, scope: str, show: Callable[[str, str], 
     raise Unauthenticated("nobody confirmed the code in time: run polyshare login again")
 
 
-class Session:
+class ProfileToken:
     """The token of a profile, which is renewed before it ends if the issuer allows it."""
 
     def __init__(self, profile: Profile) -> None:
@@ -85,7 +85,7 @@ class Session:
             issuer, client, refresh = (str(self._renewal[name]) for name in ("issuer", "client", "refresh"))
             try:
                 answer = oidc.grant(issuer, grant_type="refresh_token", refresh_token=refresh, client_id=client)
-            except oidc.Refused as error:
+            except oidc.GrantRefused as error:
                 raise Unauthenticated("your session has ended: run polyshare login again") from error
             renewed = _kept(issuer, client, {"refresh_token": refresh, **answer})
             self._token, self._renewal = renewed["token"], renewed["renewal"]

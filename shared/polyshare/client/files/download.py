@@ -22,7 +22,7 @@ from polyshare.disk.hashing import OnBytes, read_small
 from polyshare.disk.packs import runs
 from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
-from polyshare.domain.listing import Contents, Listed, Listing
+from polyshare.domain.listing import Contents, FileList, ListedFile
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Mismatch, Unavailable
 from polyshare.transport.pool import STREAMS, Transfers, batches
@@ -39,12 +39,12 @@ _OPEN = os.O_RDWR | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_B
 
 def open_listing(
     endpoint: Endpoint, document: AssetDocument, part: str = "main", cache: Cache | None = None
-) -> Listing:
+) -> FileList:
     """The files of an asset, checked against its document. A long list is downloaded first. Raises Mismatch."""
     manifest = manifest_of(files_of(document, part))
     listed = next((entry for entry in manifest.entries if entry.path == LIST), None)
     if listed is None:
-        return Listing.of(manifest)
+        return FileList.of(manifest)
     file = tempfile.TemporaryFile(prefix="polyshare-", buffering=0)  # noqa: SIM115 - the list reads it
     if not (cache and cache.copy(listed.digest.sha256.hex(), file)):
         file.truncate(0)
@@ -55,7 +55,7 @@ def open_listing(
         if cache and cache.make_room(listed.size):
             file.seek(0)
             cache.add(listed.digest.sha256.hex(), file)
-    listing = Listing.read(file)
+    listing = FileList.read(file)
     if part == "main":
         check_listing(document, listing)
     else:  # the root of a source covers the list itself
@@ -72,10 +72,10 @@ def ask_urls(endpoint: Endpoint, asset: str, paths: list[str], part: str = "main
     return answer.urls
 
 
-Pack = tuple[str, list[Listed]]  # its path, and some or all of its files
+Pack = tuple[str, list[ListedFile]]  # its path, and some or all of its files
 
 
-class Remote:
+class StoredPart:
     """The stored objects of one part of an asset."""
 
     def __init__(self, endpoint: Endpoint, asset: str, part: str = "main") -> None:
@@ -85,7 +85,7 @@ class Remote:
     def ask(self, paths: list[str]) -> list[DownloadUrl]:
         return ask_urls(self.endpoint, self.asset, paths, self.part)
 
-    def signed(self, files: Iterable[Listed]) -> Iterator[list[tuple[Listed, DownloadUrl]]]:
+    def signed(self, files: Iterable[ListedFile]) -> Iterator[list[tuple[ListedFile, DownloadUrl]]]:
         """The files with their URLs, in batches that can be transferred before the URLs expire."""
         for batch in batches(files, lambda file: file.size, max_items=_MAX_URLS, max_weight=_MAX_BYTES):
             yield list(zip(batch, self.ask([file.path for file in batch]), strict=True))
@@ -116,7 +116,9 @@ class Remote:
 
         renewing(get, signed, renew)
 
-    def unpack(self, pack: Pack, signed: DownloadUrl, buffer: BinaryIO, take: Callable[[Listed, bytes], None]) -> None:
+    def unpack(
+        self, pack: Pack, signed: DownloadUrl, buffer: BinaryIO, take: Callable[[ListedFile, bytes], None]
+    ) -> None:
         """Download files of a pack through a temporary file, and pass each to `take`, unchecked."""
         path, files = pack
         for start, length, run in runs((file.offset, file.size, file) for file in files):
@@ -128,14 +130,14 @@ class Remote:
                     take(file, buffer.read(file.size))
 
 
-def pack_batches(files: Iterable[Listed]) -> Iterator[list[Pack]]:
+def pack_batches(files: Iterable[ListedFile]) -> Iterator[list[Pack]]:
     """The packs of those files that are in one, in batches for one request for URLs."""
     by_pack = groupby((file for file in files if file.pack is not None), lambda file: file.pack or 0)
     packs = ((pack_path(number), list(members)) for number, members in by_pack)
     return batches(packs, _weigh, max_items=_MAX_URLS, max_weight=_AT_ONCE)
 
 
-def staged(partial: Path, file: Listed) -> str:
+def staged(partial: Path, file: ListedFile) -> str:
     """Where a file is downloaded to, and waits until all others are complete."""
     name = hashlib.sha256(f"sha256:{file.sha256}/{file.size}/{file.path}".encode()).hexdigest()[:32]
     return f"{partial}/{name}"
@@ -144,10 +146,10 @@ def staged(partial: Path, file: Listed) -> str:
 class Download:
     """Files to their `staged` places in `partial`. `folder` has the files that they will replace."""
 
-    def __init__(self, remote: Remote, folder: Path, partial: Path, progress: Progress) -> None:
+    def __init__(self, remote: StoredPart, folder: Path, partial: Path, progress: Progress) -> None:
         self.remote, self.folder, self.partial, self.progress = remote, folder, partial, progress
 
-    def run(self, wanted: Sequence[Listed]) -> None:
+    def run(self, wanted: Sequence[ListedFile]) -> None:
         if any(file.pack is not None for file in wanted):
             begun = {f"{self.partial}/{name}" for name in os.listdir(self.partial)}
             wanted = [file for file in wanted if not self._is_unpacked(file, begun)]
@@ -164,7 +166,7 @@ class Download:
                 transfers.drain(2 * STREAMS)
         self.progress.end()
 
-    def _is_unpacked(self, file: Listed, begun: Set[str]) -> bool:
+    def _is_unpacked(self, file: ListedFile, begun: Set[str]) -> bool:
         """Whether an interrupted download has left this file of a pack."""
         if file.pack is None or (place := staged(self.partial, file)) not in begun or os.path.islink(place):
             return False
@@ -176,7 +178,7 @@ class Download:
             for pack, signed in zip(packs, self.remote.ask([path for path, _ in packs]), strict=True):
                 self.remote.unpack(pack, signed, buffer, self._write)
 
-    def _write(self, file: Listed, data: bytes) -> None:
+    def _write(self, file: ListedFile, data: bytes) -> None:
         if hashlib.sha256(data).hexdigest() != file.sha256:
             raise Mismatch(f"the store sent wrong bytes for {file.path}")
         _write_small(staged(self.partial, file), data)
@@ -190,7 +192,7 @@ def _weigh(pack: Pack) -> int:
 class _File:
     """A file being downloaded. Parts arrive in any order."""
 
-    def __init__(self, fetch: Download, file: Listed, signed: DownloadUrl) -> None:
+    def __init__(self, fetch: Download, file: ListedFile, signed: DownloadUrl) -> None:
         entry, target = file.entry, fetch.folder / file.path
         self.fetch, self.entry, self.target, self.signed = fetch, entry, target, signed
         self.expected = expected_parts(entry.digest, [bytes.fromhex(part) for part in signed.parts])

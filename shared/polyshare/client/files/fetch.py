@@ -17,14 +17,14 @@ from polyshare.api import AssetDocument
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files import working_copy
 from polyshare.client.files.cache import Cache
-from polyshare.client.files.download import Download, Remote, open_listing, staged
+from polyshare.client.files.download import Download, StoredPart, open_listing, staged
 from polyshare.client.files.lock import locked
 from polyshare.client.files.supply import Supply
-from polyshare.client.files.survey import Found, has, survey
+from polyshare.client.files.survey import FoundFile, has, survey
 from polyshare.client.files.update import Update
 from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress
-from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
 from polyshare.ports import TrustRoot
@@ -83,7 +83,7 @@ def fetch(
 class _Fetch:
     endpoint: Endpoint
     document: AssetDocument
-    listing: Listing
+    listing: FileList
     folder: Path
     part: str
     force: bool
@@ -91,7 +91,7 @@ class _Fetch:
     cache: Cache | None
     trust_root: TrustRoot | None
     renew_proof: bool
-    found: Mapping[str, Found] = field(default_factory=dict)  # the last survey, so that no file is read twice
+    found: Mapping[str, FoundFile] = field(default_factory=dict)  # the last survey, so that no file is read twice
 
     def without_writing(self, chosen: set[str] | None) -> Fetched | None:
         """The result if the folder is up to date. It takes no lock, because that is a write too."""
@@ -126,7 +126,7 @@ class _Fetch:
         self._check_documents(saved, supply)
         if claimed := supply.claimed():
             self._plan(self.found, wanted, claimed)  # the refusals that need no transfer
-            supply.read_back(Remote(self.endpoint, self.document.id), self.progress)
+            supply.read_back(StoredPart(self.endpoint, self.document.id), self.progress)
         planned = self._plan(self.found, wanted, supply.confirmed())
         self._stage(planned, partial)
 
@@ -147,10 +147,12 @@ class _Fetch:
         replaced += update.replaced
         return Fetched(self.folder, len(wanted), size, kept, removed=len(update.removed), replaced=tuple(replaced))
 
-    def _wanted(self, chosen: set[str] | None) -> list[Listed]:
+    def _wanted(self, chosen: set[str] | None) -> list[ListedFile]:
         return [file for file in self.listing if chosen is None or file.path in chosen]
 
-    def _plan(self, found: Mapping[str, Found], wanted: Sequence[Listed], expendable: Mapping[str, str]) -> Update:
+    def _plan(
+        self, found: Mapping[str, FoundFile], wanted: Sequence[ListedFile], expendable: Mapping[str, str]
+    ) -> Update:
         return Update.plan(self.folder, found, wanted, expendable, self.force)
 
     def _document_to_save(self, chosen: set[str] | None) -> AssetDocument | None:
@@ -179,13 +181,15 @@ class _Fetch:
             raise Unavailable(f"{self.folder} needs {size:,} bytes but has {free:,} free: make room")
         local = {one.sha256: self.folder / path for path, one in self.found.items() if one.sha256}
         missing = [file for file in update.written if not self._copy(file, local.get(file.sha256), partial)]
-        Download(Remote(self.endpoint, self.document.id, self.part), self.folder, partial, self.progress).run(missing)
+        Download(StoredPart(self.endpoint, self.document.id, self.part), self.folder, partial, self.progress).run(
+            missing
+        )
         if self.cache and self.cache.make_room(sum(file.size for file in missing)):
             for file in missing:
                 with open(staged(partial, file), "rb") as source:
                     self.cache.add(file.sha256, source)
 
-    def _copy(self, file: Listed, source: Path | None, partial: Path) -> bool:
+    def _copy(self, file: ListedFile, source: Path | None, partial: Path) -> bool:
         """Stage a file from another one with its content, or from the cache. False if neither has it."""
         if source is not None:
             with suppress(FileNotFoundError):
@@ -207,7 +211,7 @@ class _Fetch:
                 self.progress.note(f"not in this version, but kept because {why}: {few(sorted(paths))}")
 
 
-def choose(listing: Listing, wanted: Sequence[str]) -> set[str]:
+def choose(listing: FileList, wanted: Sequence[str]) -> set[str]:
     """The paths of the wanted files, folders and patterns. Raises Invalid naming those that match no file."""
 
     def matches(path: str, one: str) -> bool:
@@ -221,7 +225,7 @@ def choose(listing: Listing, wanted: Sequence[str]) -> set[str]:
 
 
 def _proving(
-    document: AssetDocument, listing: Listing, chosen: set[str], before: AssetDocument | None
+    document: AssetDocument, listing: FileList, chosen: set[str], before: AssetDocument | None
 ) -> AssetDocument:
     """A document that proves only the chosen files, and those that the folder's document proves already."""
     content = content_of(before) if before is not None and before.id == document.id else None

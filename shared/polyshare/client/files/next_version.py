@@ -12,9 +12,9 @@ from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.lock import locked
-from polyshare.disk.folder import Source
+from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
-from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.manifest import LIST
 from polyshare.domain.selection import Selection, is_hidden
 from polyshare.errors import Conflict, PolyshareError
@@ -61,7 +61,7 @@ class Edited:
                 f"fetch the others, or remove its {DOCUMENT} to register only these"
             )
 
-    def previous(self, endpoint: Endpoint, organisation: str | None, name: str) -> tuple[str, Iterator[Listed]]:
+    def previous(self, endpoint: Endpoint, organisation: str | None, name: str) -> tuple[str, Iterator[ListedFile]]:
         """The id and the files of the fetched version, or else of the newest one. Raises NotFound."""
         if self.document and self._is_named(organisation, name):
             return self.document.id, iter(working_copy.files(self.folder, self.document))
@@ -71,7 +71,7 @@ class Edited:
     def advance(
         self,
         registered: Registered,
-        sources: Sequence[Source],
+        sources: Sequence[LocalSource],
         read: Callable[[str], AssetDocument],
         progress: Progress,
     ) -> None:
@@ -84,7 +84,7 @@ class Edited:
             document = read(registered.id)
             listed = next((source.file for source in sources if source.path == LIST), os.devnull)
             with locked(self.folder, progress) as partial, open(listed, "rb") as file:
-                working_copy.save(self.folder, document, Listing.read(file), partial)
+                working_copy.save(self.folder, document, FileList.read(file), partial)
         except (PolyshareError, OSError) as error:
             progress.note(
                 f"{self.folder / DOCUMENT} still describes version {fetched}; fetch again to renew it: {error}"

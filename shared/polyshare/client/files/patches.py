@@ -9,11 +9,11 @@ from functools import cached_property
 
 from polyshare.api import PackPatch, PackRange
 from polyshare.disk import tar
-from polyshare.disk.folder import Source
-from polyshare.domain.listing import Listed
+from polyshare.disk.folder import LocalSource
+from polyshare.domain.listing import ListedFile
 from polyshare.errors import PolyshareError
 
-Previous = Callable[[], tuple[str, Iterator[Listed]]]  # an asset's id and its files; raises if there is none
+Previous = Callable[[], tuple[str, Iterator[ListedFile]]]  # an asset's id and its files; raises if there is none
 
 
 class Patcher:
@@ -21,10 +21,10 @@ class Patcher:
 
     def __init__(self, previous: Previous | None) -> None:
         self._read = previous
-        self._old: Listed | None = None
+        self._old: ListedFile | None = None
         self.is_accepted = True  # older registries take no patches
 
-    def ranges(self, pack: Source) -> list[PackRange]:
+    def ranges(self, pack: LocalSource) -> list[PackRange]:
         """The ranges of a pack that the previous version has; none unless they are most of it."""
         found: list[PackRange] = []
         at = 0
@@ -49,7 +49,7 @@ class Patcher:
             rest[one.at : one.at + one.length] = bytes(one.length)
         return PackPatch(asset=self._previous[0], ranges=ranges, data=zlib.compress(rest))
 
-    def _find(self, path: str) -> Listed | None:
+    def _find(self, path: str) -> ListedFile | None:
         while self._old is None or self._old.path < path:
             self._old = next(self._previous[1], None)
             if self._old is None:
@@ -57,7 +57,7 @@ class Patcher:
         return self._old if self._old.path == path else None
 
     @cached_property
-    def _previous(self) -> tuple[str, Iterator[Listed]]:
+    def _previous(self) -> tuple[str, Iterator[ListedFile]]:
         with suppress(PolyshareError):
             if self._read is not None:
                 return self._read()

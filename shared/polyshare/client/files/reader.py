@@ -11,7 +11,7 @@ from polyshare.api import DownloadUrl
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.download import ask_urls, hash_part
 from polyshare.domain.hashing import part_range, part_size
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import pack_path
 from polyshare.errors import Mismatch
 from polyshare.transport.retry import renewing
@@ -21,7 +21,7 @@ from polyshare.transport.transfer import expected_parts, get_part
 class File(io.BufferedReader):
     """A file of an asset, open for reading."""
 
-    raw: Reader
+    raw: RawFile
 
     @property
     def size(self) -> int:
@@ -29,10 +29,10 @@ class File(io.BufferedReader):
         return self.raw.size
 
 
-class Reader(io.RawIOBase):
+class RawFile(io.RawIOBase):
     """A file for reading. Its parts are kept in a temporary file until it is closed."""
 
-    def __init__(self, endpoint: Endpoint, asset: str, file: Listed) -> None:
+    def __init__(self, endpoint: Endpoint, asset: str, file: ListedFile) -> None:
         self._endpoint, self._asset, self._position = endpoint, asset, 0
         self._entry, self._offset = file.entry, file.offset
         self._object = file.path if file.pack is None else pack_path(file.pack)

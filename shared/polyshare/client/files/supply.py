@@ -15,11 +15,11 @@ from functools import partial
 
 from polyshare.api import AssetDocument, DownloadUrl
 from polyshare.client.endpoint import Endpoint, segment
-from polyshare.client.files.download import Pack, Remote, pack_batches
-from polyshare.client.files.survey import Found, has
+from polyshare.client.files.download import Pack, StoredPart, pack_batches
+from polyshare.client.files.survey import FoundFile, has
 from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.transport.pool import STREAMS, Transfers
 from polyshare.transport.transfer import expected_parts
@@ -33,14 +33,14 @@ class Supply:
     def __init__(
         self,
         endpoint: Endpoint,
-        earlier: Sequence[tuple[str, Listed]],
-        found: Mapping[str, Found],
-        wanted: Sequence[Listed],
+        earlier: Sequence[tuple[str, ListedFile]],
+        found: Mapping[str, FoundFile],
+        wanted: Sequence[ListedFile],
     ) -> None:
         self._endpoint = endpoint
         right = {file.path for file in wanted if has(found, file)}
         known = {(file.path.casefold(), file.sha256): (asset, file) for asset, file in earlier}  # case can be ignored
-        self._origins: dict[str, tuple[str, Listed]] = {}  # by the path in the folder
+        self._origins: dict[str, tuple[str, ListedFile]] = {}  # by the path in the folder
         for path, one in found.items():
             origin = known.get((path.casefold(), one.sha256))
             if origin and path not in right and not one.is_linked:
@@ -61,15 +61,15 @@ class Supply:
                 safe |= digests
         return {path: sha256 for path, sha256 in self.claimed().items() if sha256 in safe}
 
-    def read_back(self, new: Remote, progress: Progress) -> None:
+    def read_back(self, new: StoredPart, progress: Progress) -> None:
         """Read the files from the store, except the parts that the `new` version has too."""
-        leaving: dict[str, dict[str, Listed]] = {}  # by asset and digest
+        leaving: dict[str, dict[str, ListedFile]] = {}  # by asset and digest
         for asset, file in self._origins.values():
             if file.sha256 not in self._staying:
                 leaving.setdefault(asset, {})[file.sha256] = file
         for asset, by_digest in leaving.items():
             files = sorted(by_digest.values(), key=lambda file: file.path)
-            reading = _ReadBack(Remote(self._endpoint, asset), new, self._large, progress)
+            reading = _ReadBack(StoredPart(self._endpoint, asset), new, self._large, progress)
             progress.begin("checking the old version", sum(file.size for file in files))
             with suppress(*_NOT_SUPPLIED):  # the remaining files stay unconfirmed
                 reading.run(files)
@@ -91,11 +91,11 @@ class Supply:
 class _ReadBack:
     """Reads files of one asset, and keeps only the digests of the intact ones."""
 
-    def __init__(self, old: Remote, new: Remote, large: Mapping[str, Listed], progress: Progress) -> None:
+    def __init__(self, old: StoredPart, new: StoredPart, large: Mapping[str, ListedFile], progress: Progress) -> None:
         self.old, self.new, self.large, self.progress = old, new, large, progress
         self.intact: set[str] = set()
 
-    def run(self, files: Sequence[Listed]) -> None:
+    def run(self, files: Sequence[ListedFile]) -> None:
         with Transfers(self.old.endpoint.connections) as transfers:
             for some in pack_batches(files):
                 transfers.submit(partial(self._read_packs, some))
@@ -106,7 +106,7 @@ class _ReadBack:
                 transfers.drain(2 * STREAMS)
 
     def _read_packs(self, packs: Sequence[Pack]) -> None:
-        def compare(file: Listed, data: bytes) -> None:
+        def compare(file: ListedFile, data: bytes) -> None:
             self.progress.advance(file.size)
             if hashlib.sha256(data).hexdigest() == file.sha256:
                 self.intact.add(file.sha256)
@@ -116,7 +116,7 @@ class _ReadBack:
                 with suppress(Mismatch):
                     self.old.unpack(pack, signed, buffer, compare)
 
-    def _read_file(self, file: Listed, signed: DownloadUrl) -> None:
+    def _read_file(self, file: ListedFile, signed: DownloadUrl) -> None:
         staying = self._parts_of_successor(file)
         with suppress(Mismatch), open(os.devnull, "wb", buffering=0) as nowhere:
             for number, sha256 in enumerate(_parts(file, signed), 1):
@@ -125,12 +125,12 @@ class _ReadBack:
                 self.progress.advance(part_range(file.size, number)[1])
             self.intact.add(file.sha256)
 
-    def _parts_of_successor(self, file: Listed) -> set[bytes]:
+    def _parts_of_successor(self, file: ListedFile) -> set[bytes]:
         successor = self.large.get(file.path)
         if successor is None:
             return set()
         return set(_parts(successor, self.new.ask([file.path])[0]))
 
 
-def _parts(file: Listed, signed: DownloadUrl) -> Sequence[bytes]:
+def _parts(file: ListedFile, signed: DownloadUrl) -> Sequence[bytes]:
     return expected_parts(file.digest, [bytes.fromhex(part) for part in signed.parts])

@@ -11,13 +11,13 @@ from typing import NamedTuple
 
 from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress, with_progress
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 
 Stamp = tuple[int, int, int, int]  # changes when a file is written or replaced
 _ABSENT = errno.ENOENT, errno.ENOTDIR, errno.ELOOP
 
 
-class Found(NamedTuple):
+class FoundFile(NamedTuple):
     """Anything but a folder."""
 
     stamp: Stamp
@@ -26,15 +26,15 @@ class Found(NamedTuple):
 
 
 def survey(
-    folder: Path, listed: Sequence[Listed], progress: Progress, known: Mapping[str, Found] | None = None
-) -> dict[str, Found]:
+    folder: Path, listed: Sequence[ListedFile], progress: Progress, known: Mapping[str, FoundFile] | None = None
+) -> dict[str, FoundFile]:
     """What exists at the listed paths. Files that are still as `known` are not read again."""
     stamps = _stamps(folder, listed)
     if not stamps:
         return {}
     links = {above for above in folders_above(stamps) if os.path.islink(f"{folder}/{above}")}
     plausible = {(file.path.casefold(), file.size) for file in listed}  # some systems ignore case
-    found: dict[str, Found] = {}
+    found: dict[str, FoundFile] = {}
     sizes: dict[str, int] = {}  # of the files to hash
     for path, stamp in stamps.items():
         is_linked = _is_linked(path, stamp, links)
@@ -42,7 +42,7 @@ def survey(
         if before and before.stamp == stamp and before.sha256 and not is_linked:
             found[path] = before
             continue
-        found[path] = Found(stamp, "", is_linked)
+        found[path] = FoundFile(stamp, "", is_linked)
         size = _file_size(f"{folder}/{path}", stamp)
         if size is not None and (path.casefold(), size) in plausible:
             sizes[path] = size
@@ -51,7 +51,7 @@ def survey(
     return found
 
 
-def _stamps(folder: Path, listed: Iterable[Listed]) -> dict[str, Stamp]:
+def _stamps(folder: Path, listed: Iterable[ListedFile]) -> dict[str, Stamp]:
     """The stamps of the listed paths at which anything but a folder exists."""
     stamps = {}
     for file in listed:
@@ -81,7 +81,7 @@ def _hash(folder: Path, sizes: Mapping[str, int], progress: Progress) -> Iterabl
     return zip(sizes, hashed, strict=True)
 
 
-def has(found: Mapping[str, Found], file: Listed) -> bool:
+def has(found: Mapping[str, FoundFile], file: ListedFile) -> bool:
     """Whether the file's path has its content."""
     return file.path in found and found[file.path].sha256 == file.sha256
 

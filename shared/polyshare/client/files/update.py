@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 
-from polyshare.client.files.survey import Found, folders_above, has, stamp_of
-from polyshare.domain.listing import Listed
+from polyshare.client.files.survey import FoundFile, folders_above, has, stamp_of
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict
 
@@ -28,8 +28,8 @@ class Update:
     """Files to write and to remove in a folder, which was as `found`."""
 
     folder: Path
-    found: Mapping[str, Found]
-    written: Sequence[Listed]
+    found: Mapping[str, FoundFile]
+    written: Sequence[ListedFile]
     removed: Sequence[str]
     replaced: Sequence[str]  # those of the written paths that have a file or link of the user
 
@@ -37,8 +37,8 @@ class Update:
     def plan(
         cls,
         folder: Path,
-        found: Mapping[str, Found],
-        wanted: Sequence[Listed],
+        found: Mapping[str, FoundFile],
+        wanted: Sequence[ListedFile],
         expendable: Mapping[str, str],
         force: bool,
     ) -> Update:
@@ -63,7 +63,7 @@ class Update:
             )
         return update
 
-    def apply(self, staged: Callable[[Listed], str]) -> None:
+    def apply(self, staged: Callable[[ListedFile], str]) -> None:
         """Make the changes, with complete files from `staged`. Raises Conflict at a path that changed meanwhile."""
         for path in self._unchanged(self.removed):
             (self.folder / path).unlink(missing_ok=True)
@@ -129,8 +129,8 @@ class Update:
 
 
 def _to_write(
-    folder: Path, found: Mapping[str, Found], wanted: Sequence[Listed], removed: Sequence[str]
-) -> list[Listed]:
+    folder: Path, found: Mapping[str, FoundFile], wanted: Sequence[ListedFile], removed: Sequence[str]
+) -> list[ListedFile]:
     """The files that differ, and those that are right only because they are another name of a changing file."""
     differing = {file.path for file in wanted if not has(found, file)}
     if len(differing) == len(wanted):

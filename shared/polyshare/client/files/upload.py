@@ -15,7 +15,7 @@ from polyshare.api import AskUploadUrls, PackRange, Part, Registered, SignedUrl,
 from polyshare.client.endpoint import Endpoint, read, segment
 from polyshare.client.files import pending
 from polyshare.client.files.patches import Patcher, Previous
-from polyshare.disk.folder import Source, check_unchanged
+from polyshare.disk.folder import LocalSource, check_unchanged
 from polyshare.disk.progress import Progress
 from polyshare.domain.hashing import part_range
 from polyshare.errors import (
@@ -45,7 +45,7 @@ _FIRST_PATIENCE = 10.0  # seconds to wait before it: there may be no server
 
 @dataclass(frozen=True, slots=True)
 class _Piece:
-    source: Source
+    source: LocalSource
     part: int
 
     @property
@@ -61,7 +61,7 @@ def register(
     function: str,
     path: str,
     request: object,
-    sources: Sequence[Source],
+    sources: Sequence[LocalSource],
     progress: Progress,
     previous: Previous | None = None,
 ) -> Registered:
@@ -95,7 +95,7 @@ def _register(
     function: str,
     path: str,
     request: object,
-    sources: Sequence[Source],
+    sources: Sequence[LocalSource],
     progress: Progress,
     key: str,
     previous: Previous | None,
@@ -127,7 +127,7 @@ class _Upload:
     progress: Progress
     patcher: Patcher
 
-    def send(self, sources: Sequence[Source]) -> None:
+    def send(self, sources: Sequence[LocalSource]) -> None:
         missing = set(self.uploading.missing)
         wanted = [source for source in sources if source.path in missing]
         if len(wanted) < len(sources):
@@ -138,12 +138,12 @@ class _Upload:
             self._submit_files(transfers, [source for source in wanted if not source.files])
         self.progress.end()
 
-    def _submit_packs(self, transfers: Transfers, packs: Sequence[Source]) -> None:
+    def _submit_packs(self, transfers: Transfers, packs: Sequence[LocalSource]) -> None:
         for batch in batches(packs, lambda pack: pack.size, max_items=_MAX_URLS, max_weight=_PACKS_AT_ONCE):
             transfers.drain(_PACK_STREAMS - 1)
             transfers.submit(partial(self._send_packs, [(pack, self.patcher.ranges(pack)) for pack in batch]))
 
-    def _submit_files(self, transfers: Transfers, files: Sequence[Source]) -> None:
+    def _submit_files(self, transfers: Transfers, files: Sequence[LocalSource]) -> None:
         unsigned = []
         for file in files:
             if file.path in self.uploading.urls and file.hashed.digest.parts == 1:  # its URL came with the declaration
@@ -158,7 +158,7 @@ class _Upload:
                     transfers.submit(partial(self._send_piece, piece, signed))
             transfers.drain(2 * STREAMS)
 
-    def _send_packs(self, packs: Sequence[tuple[Source, list[PackRange]]]) -> None:
+    def _send_packs(self, packs: Sequence[tuple[LocalSource, list[PackRange]]]) -> None:
         """Upload packs, which are made only now."""
         contents, parts, patched = [], [], []
         for pack, ranges in packs:
@@ -205,7 +205,7 @@ class _Upload:
         return answer.urls
 
 
-def _pieces(sources: Sequence[Source]) -> Iterator[_Piece]:
+def _pieces(sources: Sequence[LocalSource]) -> Iterator[_Piece]:
     for source in sources:
         for part in range(1, source.hashed.digest.parts + 1):
             yield _Piece(source, part)

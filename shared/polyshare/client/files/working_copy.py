@@ -14,7 +14,7 @@ import msgspec
 from polyshare.api import AssetDocument
 from polyshare.client.files.update import Occupied
 from polyshare.domain import decoding
-from polyshare.domain.listing import Listed, Listing, write
+from polyshare.domain.listing import FileList, ListedFile, write
 from polyshare.domain.manifest import LIST
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.ledger.proofs.headers import Header
@@ -34,14 +34,14 @@ def read(folder: Path) -> AssetDocument | None:
         return None
 
 
-def files(folder: Path, document: AssetDocument) -> Sequence[Listed]:
+def files(folder: Path, document: AssetDocument) -> Sequence[ListedFile]:
     """The files that the folder's document names; none if their list is damaged."""
     with suppress(PolyshareError, OSError):
         return listed_files(document, folder)
     return ()
 
 
-def save(folder: Path, document: AssetDocument, listing: Listing, partial: Path) -> None:
+def save(folder: Path, document: AssetDocument, listing: FileList, partial: Path) -> None:
     """Write the document, and the list of files if it needs one."""
     temporary = partial / f"document-{os.urandom(4).hex()}"
     if not _needs_list(document) and _needs_list(read(folder)):
@@ -54,7 +54,7 @@ def save(folder: Path, document: AssetDocument, listing: Listing, partial: Path)
     temporary.replace(folder / DOCUMENT)
 
 
-def is_saved(folder: Path, document: AssetDocument, listing: Listing, trust_root: TrustRoot | None) -> bool:
+def is_saved(folder: Path, document: AssetDocument, listing: FileList, trust_root: TrustRoot | None) -> bool:
     """Whether the folder's document says all that this one says. A later block alone is no news."""
     saved = read(folder)
     if saved is None or _without_proof(saved) != _without_proof(document):
@@ -76,7 +76,7 @@ def check_owner(folder: Path, document: AssetDocument) -> None:
 
 
 def overwritten_by_save(
-    folder: Path, document: AssetDocument, listing: Listing, is_registered: Callable[[str], bool], force: bool
+    folder: Path, document: AssetDocument, listing: FileList, is_registered: Callable[[str], bool], force: bool
 ) -> list[str]:
     """The files that `save` would overwrite, although the registry can't bring them back.
 
@@ -116,7 +116,7 @@ def _document_problem(
     return None
 
 
-def begin(partial: Path, document: AssetDocument, wanted: Iterable[Listed]) -> None:
+def begin(partial: Path, document: AssetDocument, wanted: Iterable[ListedFile]) -> None:
     """Record that the folder can have these files from now on, in case the update is interrupted."""
     temporary = partial / f"list-{os.urandom(4).hex()}"
     with temporary.open("wb") as begun:
@@ -124,7 +124,7 @@ def begin(partial: Path, document: AssetDocument, wanted: Iterable[Listed]) -> N
     temporary.replace(partial / f"{_BEGUN}{document.id}")
 
 
-def earlier_files(folder: Path, document: AssetDocument, partial: Path) -> list[tuple[str, Listed]]:
+def earlier_files(folder: Path, document: AssetDocument, partial: Path) -> list[tuple[str, ListedFile]]:
     """The assets and files of other versions that the folder can have: of its document, and of interrupted updates."""
     before = read(folder)
     if before is None or not is_version(before, document):
@@ -132,7 +132,7 @@ def earlier_files(folder: Path, document: AssetDocument, partial: Path) -> list[
     found = [(before.id, file) for file in files(folder, before)] if before.id != document.id else []
     for path in partial.glob(f"{_BEGUN}*"):
         with suppress(PolyshareError), path.open("rb") as begun:
-            found += [(path.name.removeprefix(_BEGUN), file) for file in Listing.read(begun)]
+            found += [(path.name.removeprefix(_BEGUN), file) for file in FileList.read(begun)]
     return found
 
 
@@ -159,11 +159,11 @@ def _needs_list(document: AssetDocument | None) -> bool:
     return document is not None and any(file.path == LIST for file in files_of(document))
 
 
-def _has_list(folder: Path, listing: Listing) -> bool:
+def _has_list(folder: Path, listing: FileList) -> bool:
     if not (folder / LIST).is_file():
         return False
     with suppress(PolyshareError, OSError), (folder / LIST).open("rb") as file:
-        return all(saved == listed for saved, listed in zip_longest(Listing.read(file), listing))
+        return all(saved == listed for saved, listed in zip_longest(FileList.read(file), listing))
     return False
 
 

@@ -45,7 +45,7 @@ class LocalJob:
     def __init__(self, client: Client, folder: Path) -> None:
         self._client = client
         self._downloads = folder / "downloads"
-        self.layout = contract.Layout(folder / "job")
+        self.layout = contract.JobFolders(folder / "job")
         self.log = self.layout.work / "run.log"
         self.channels: list[str] = []
         self.layout.make()

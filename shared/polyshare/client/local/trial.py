@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any
 from polyshare.api import JobDocument, RegisterModel
 from polyshare.client.local.job import LocalJob, local_job
 from polyshare.client.registration.package_dataset import build_packages
-from polyshare.client.registration.training import Plan
+from polyshare.client.registration.training import TrainingPlan
 from polyshare.client.registration.training_packages import replace_packages
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
 from polyshare.domain.channels import PACKAGES, check_channels
-from polyshare.domain.log_tail import Follower
+from polyshare.domain.log_tail import LogFollower
 from polyshare.domain.saved import SAVED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, outputs, packages, results, saved, sizing
@@ -41,7 +41,9 @@ class Trial:
     warnings: list[str]
 
 
-def run_trial(client: Client, plan: Plan, folder: Path | None, progress: Progress, *, needs_packages: bool) -> Trial:
+def run_trial(
+    client: Client, plan: TrainingPlan, folder: Path | None, progress: Progress, *, needs_packages: bool
+) -> Trial:
     """See `Client.trial`. With `needs_packages`, requirements that can't be resolved are an error."""
     request = plan.request
     check_channels(request.inputs, has_dataset=request.dataset is not None)
@@ -86,7 +88,7 @@ def _prepare(image: str, progress: Progress) -> Prepared:
     return environment.prepare(pinned, cache, lambda text: progress.note(text.rstrip("\n")))
 
 
-def _add_code(job: LocalJob, plan: Plan) -> None:
+def _add_code(job: LocalJob, plan: TrainingPlan) -> None:
     """Copy the files that a registration would upload."""
     for source in plan.sources:
         target = job.layout.code / source.path
@@ -152,7 +154,7 @@ def _limits(document: JobDocument, job: LocalJob) -> Limits:
 
 def _run(job: LocalJob, prepared: Prepared, document: JobDocument, limits: Limits, progress: Progress) -> Finished:
     """Run the job, and show each line of its log as a note."""
-    follower, last_tail = Follower(), ""
+    follower, last_tail = LogFollower(), ""
 
     def show(tail: str, *, is_final: bool = False) -> None:
         nonlocal last_tail

@@ -13,7 +13,7 @@ from polyshare import api
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.profile import Profile
-from polyshare.client.proofs.memory import Memory, SealedMemory
+from polyshare.client.proofs.memory import CheckpointMemory, SealedMemory
 from polyshare.client.proofs.successor import follow
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.ledger.moves import move_address
@@ -72,7 +72,7 @@ def prove(connection: Connection, address: str, move: str | None = None) -> api.
         return request()
     if isinstance(pinned.finality, Validators):
         return _prove_sealed(partial(request, since=pinned.finality.block), pinned)
-    memory = Memory(pinned.finality.key)
+    memory = CheckpointMemory(pinned.finality.key)
     proof = request(logged=memory.size)
     if proof.log:
         memory.extend(proof.log, Header(proof.block.header))

@@ -119,7 +119,7 @@ class SealedMemory(Remembered):
         self.advance(Seen(header.number, time=header.time, state_root=state_root))
 
 
-class Memory(Remembered):
+class CheckpointMemory(Remembered):
     """The newest checkpoint of a log, by its key."""
 
     def __init__(self, key: str) -> None:

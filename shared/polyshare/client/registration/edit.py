@@ -10,7 +10,7 @@ from msgspec.json import encode
 from polyshare import api
 from polyshare.client import queries
 from polyshare.client.connection import Connection
-from polyshare.client.files.download import Remote
+from polyshare.client.files.download import StoredPart
 from polyshare.client.files.upload import register
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata
@@ -19,7 +19,7 @@ from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.assets import Visibility, reference_of
 from polyshare.domain.inheritance import Fields
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import FileList
 from polyshare.domain.metadata import Scalar
 from polyshare.errors import Conflict, Invalid
 from polyshare.verify.document import files_of, manifest_of
@@ -81,8 +81,8 @@ def _edited_fields(
 
 def _same_files(connection: Connection, document: api.AssetDocument) -> list[api.File]:
     """The stored objects of an asset, as a registration declares them."""
-    objects = list(Listing.of(manifest_of(files_of(document))))
-    batches = Remote(connection.endpoint, document.id).signed(one for one in objects if one.parts_root)
+    objects = list(FileList.of(manifest_of(files_of(document))))
+    batches = StoredPart(connection.endpoint, document.id).signed(one for one in objects if one.parts_root)
     parts = {one.path: signed.parts for batch in batches for one, signed in batch}
     return [
         api.File(path=one.path, size=one.size, digest=str(one.digest), parts=parts.get(one.path, [])) for one in objects

@@ -16,7 +16,7 @@ from polyshare.client.registration import next_metadata
 from polyshare.client.registration.origin import Origin
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
 from polyshare.disk import folder
-from polyshare.disk.folder import Source
+from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.assets import reference_of
@@ -117,7 +117,7 @@ def _metadata(
     connection: Connection,
     fetched: api.AssetDocument | None,
     origin: Origin,
-    sources: Sequence[Source],
+    sources: Sequence[LocalSource],
     details: Details,
     progress: Progress,
 ) -> dict[str, Any]:

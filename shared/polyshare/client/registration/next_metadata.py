@@ -15,13 +15,13 @@ from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.reading import open_file
-from polyshare.disk.folder import Source
+from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
 from polyshare.domain.assets import reference_of
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
 from polyshare.domain.inheritance import Fields
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import content_root
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.errors import Invalid, NotFound, PolyshareError
@@ -29,7 +29,7 @@ from polyshare.verify.document import content_of
 
 
 def inherited(
-    connection: Connection, fetched: AssetDocument, folder: Path, sources: Sequence[Source]
+    connection: Connection, fetched: AssetDocument, folder: Path, sources: Sequence[LocalSource]
 ) -> dict[str, Scalar]:
     """The fields that the files of a fetched folder keep when they become the next version."""
     base = _corrected(connection, fetched)
@@ -79,16 +79,16 @@ def fields_of(document: AssetDocument) -> dict[str, Scalar]:
     return Metadata.from_json(document.metadata).values()
 
 
-def root(sources: Sequence[Source]) -> bytes:
+def root(sources: Sequence[LocalSource]) -> bytes:
     """The content root of files."""
     return content_root(sorted((source.entry for source in sources), key=lambda entry: entry.path.encode()))
 
 
-def card_in(sources: Sequence[Source]) -> Card:
+def card_in(sources: Sequence[LocalSource]) -> Card:
     return Card.read(next((source.read() for source in sources if source.path in CARD_NAMES), b""))
 
 
-def card_of(connection: Connection, document: AssetDocument, known_files: Sequence[Listed] = ()) -> Card:
+def card_of(connection: Connection, document: AssetDocument, known_files: Sequence[ListedFile] = ()) -> Card:
     """The card of a registered version; an empty one if it has none. `known_files` saves downloading their list."""
     files = known_files or open_listing(connection.endpoint, document)
     listed = next((file for file in files if file.path in CARD_NAMES), None)

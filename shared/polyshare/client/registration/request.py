@@ -15,7 +15,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.files import upload
 from polyshare.client.files.next_version import Edited
 from polyshare.client.registration.next_metadata import note_losses
-from polyshare.disk.folder import Source, manifest_of
+from polyshare.disk.folder import LocalSource, manifest_of
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Misconfigured
@@ -53,7 +53,7 @@ def submit(
     function: str,
     path: str,
     request: api.Registration,
-    sources: Sequence[Source],
+    sources: Sequence[LocalSource],
     progress: Progress,
     edited: Edited | None = None,
     unset: Sequence[str] = (),
@@ -82,7 +82,7 @@ def signed(
     return {**metadata, FIELD: sign(Path(key), statement(kind, signer(organisation), name, metadata, root()))}
 
 
-def declared_files(sources: Sequence[Source]) -> list[api.File]:
+def declared_files(sources: Sequence[LocalSource]) -> list[api.File]:
     """The files as a request declares them. If they are few and small, the request also carries their bytes."""
     if not sources:
         return []

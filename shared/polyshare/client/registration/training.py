@@ -17,7 +17,7 @@ from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.like import inputs_like, request_of
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
 from polyshare.disk import folder
-from polyshare.disk.folder import Source
+from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.manifest import commitment
@@ -52,17 +52,17 @@ class Code:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class TrainingPlan:
     """A training before anything is uploaded."""
 
     request: api.RegisterModel  # without the new code and packages
     details: Details
-    sources: list[Source]
+    sources: list[LocalSource]
     requirements: Path | None  # the file to resolve
     earlier: api.AssetDocument | None  # the model that supplied the defaults
 
 
-def plan(connection: Connection, training: Training, code: Code, details: Details, progress: Progress) -> Plan:
+def plan(connection: Connection, training: Training, code: Code, details: Details, progress: Progress) -> TrainingPlan:
     """Combine the user's choices with those of an earlier model. Raises Invalid."""
     requirements = training_packages.find(code.requirements, code.source, training.inputs, progress)
     sources = _hash_code(code, requirements, progress)
@@ -75,7 +75,7 @@ def plan(connection: Connection, training: Training, code: Code, details: Detail
     request = _request(connection, training, details, defaults)
     if sources:
         check_program(request.program, {file.path for file in sources})
-    return Plan(request, details, sources, requirements, earlier)
+    return TrainingPlan(request, details, sources, requirements, earlier)
 
 
 def add_model(
@@ -91,7 +91,7 @@ def add_model(
             connection, request, requirements, progress, required=bool(code.requirements), signed=bool(details.sign)
         )
 
-    def register(files: list[Source]) -> api.Registered:
+    def register(files: list[LocalSource]) -> api.Registered:
         request.source = declared_files(files) or request.source
         if details.sign is not None:
             root = _pin(connection, request, next_metadata.root(files).hex() if files else earlier_root)
@@ -109,7 +109,7 @@ def add_model(
     return register(sources)
 
 
-def _hash_code(code: Code, requirements: Path | None, progress: Progress) -> list[Source]:
+def _hash_code(code: Code, requirements: Path | None, progress: Progress) -> list[LocalSource]:
     if code.source is None:
         return []
     root = Path(code.source)

@@ -16,7 +16,7 @@ from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration.package_dataset import register_packages
-from polyshare.disk.folder import Source
+from polyshare.disk.folder import LocalSource
 from polyshare.disk.hashing import hash_file
 from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.assets import Visibility
@@ -92,13 +92,13 @@ def replace_packages(
         request.inputs[PACKAGES] = packages
 
 
-def without_passwords(sources: list[Source], file: Path | None, progress: Progress) -> list[Source]:
+def without_passwords(sources: list[LocalSource], file: Path | None, progress: Progress) -> list[LocalSource]:
     """The source with clean copies of requirements files that have passwords in URLs."""
     included = [file.resolve()] if file else []
     with suppress(Invalid):
         included = requirements.read(file).files if file else []
 
-    def clean(source: Source) -> Source:
+    def clean(source: LocalSource) -> LocalSource:
         if not _REQUIREMENTS.fullmatch(source.path) and Path(source.file).resolve() not in included:
             return source
         text = requirements.text_of(source.read())
@@ -108,7 +108,7 @@ def without_passwords(sources: list[Source], file: Path | None, progress: Progre
         folder = tempfile.TemporaryDirectory(prefix="polyshare-")
         copy = Path(folder.name, requirements.FILE)
         copy.write_bytes(cleaned.encode())
-        return Source(source.path, str(copy), hash_file(copy), folder=folder)
+        return LocalSource(source.path, str(copy), hash_file(copy), folder=folder)
 
     return [clean(source) for source in sources]
 

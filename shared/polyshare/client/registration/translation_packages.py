@@ -72,7 +72,7 @@ def of_pickle(connection: Connection, model: AssetDocument, file: str | None, pr
     return None
 
 
-def _find(connection: Connection, model: AssetDocument, file: str | None) -> translators.Native:
+def _find(connection: Connection, model: AssetDocument, file: str | None) -> translators.NativeModel:
     files = {one.path: one for one in list_files(connection, model)}
     wanted = [path for path in files if excerpts.is_within(path, file) or path in excerpts.DESCRIPTIONS]
 

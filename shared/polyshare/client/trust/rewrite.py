@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from polyshare.client.profile import profile_path, read_profile, save_profile
-from polyshare.client.proofs.memory import Memory, Remembered
+from polyshare.client.proofs.memory import CheckpointMemory, Remembered
 from polyshare.errors import Misconfigured, Mismatch
 from polyshare.ledger.proofs.notes import VerifierKey
 from polyshare.ports import Log, TrustRoot
@@ -38,7 +38,7 @@ def find_rewrite(client: Client) -> Rewrite | None:
     try:
         client.prove(f"0x{pinned.registry.hex()}")
     except Rewritten:
-        return Rewrite(pinned, offered.key, Memory(trusted.text).seen.time)
+        return Rewrite(pinned, offered.key, CheckpointMemory(trusted.text).seen.time)
     return None
 
 
@@ -48,6 +48,6 @@ def accept_rewrite(rewrite: Rewrite) -> None:
     saved = read_profile(path)
     saved["ledger"]["log"]["key"] = rewrite.log
     save_profile(path, saved)
-    Memory(rewrite.log).set_aside()
+    CheckpointMemory(rewrite.log).set_aside()
     for remembered in (Remembered.of_audits(rewrite.pinned), *Remembered.of_all_aliases(rewrite.pinned)):
         remembered.set_aside()

@@ -14,7 +14,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from polyshare.data.files import delimited, grid
-from polyshare.data.report import Report, Unreadable, counted
+from polyshare.data.report import ReadingReport, Unreadable, counted
 from polyshare.data.table import Cells, Row, Table, as_text, check_size, columns_of, distinct
 
 START = re.compile(rb"(?i)(?:\s|%[^\r\n]*+)*+@relation\s")
@@ -48,7 +48,7 @@ class _Attribute:
         return self.values[0] if self.values else ""
 
 
-def read(file: str, text: Any, report: Report, most: int | None) -> Table:
+def read(file: str, text: Any, report: ReadingReport, most: int | None) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
     stripped = enumerate((line.strip().strip("\x1a") for line in delimited.lines(file, text)), 1)
     lines = ((number, line) for number, line in stripped if line and not line.startswith("%"))
@@ -129,7 +129,9 @@ def _strptime_format(where: str, pattern: str) -> str:
     return converted
 
 
-def _rows(file: str, lines: Iterator[tuple[int, str]], attributes: list[_Attribute], report: Report) -> Iterator[Row]:
+def _rows(
+    file: str, lines: Iterator[tuple[int, str]], attributes: list[_Attribute], report: ReadingReport
+) -> Iterator[Row]:
     width, zeros = len(attributes), [one.zero for one in attributes]
     for count, (number, line) in enumerate(lines, 1):
         check_size(file, count, width)
@@ -205,7 +207,7 @@ class _Column:
         trimmed = pc.utf8_trim_whitespace(cells)
         self._cells = pc.if_else(pc.is_in(trimmed, pa.array(_MISSING)), "", trimmed)
 
-    def typed(self, report: Report) -> Cells:
+    def typed(self, report: ReadingReport) -> Cells:
         """Numbers, dates in ISO 8601, or texts. Raises Unreadable at a cell that doesn't have the declared type."""
         if self._attribute.kind == "numeric":
             return self._numbers()

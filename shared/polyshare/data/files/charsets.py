@@ -15,7 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data.files.sources import BEGINNING, Bytes, Source
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 
 _MARKS = {
     codecs.BOM_UTF32_LE: "utf-32",
@@ -50,7 +50,7 @@ _OTHERS = [
 _ODD = re.compile(r"(?<=[a-z])[À-ÞŠŽŒŸŚŹŤ]|[‚ƒ†‡ˆ‰‹›˜¤¦¨¬¯¸¹¶∞≈∆]|(?<=[a-z])[„”…•³¿±£¥§](?=[a-z])|[£¥³](?=[a-zó])")
 
 
-def utf8(file: str, data: Bytes, stated: str | None, report: Report, *, partial: bool) -> Any:
+def utf8(file: str, data: Bytes, stated: str | None, report: ReadingReport, *, partial: bool) -> Any:
     """An Arrow buffer with the text, without a byte order mark. A `partial` text can end inside a character."""
     start = bytes(data[:_START])
     charset = _wide_charset(start)
@@ -76,7 +76,7 @@ class Text:
     charset: str
 
     @classmethod
-    def of(cls, source: Source, stated: str | None, report: Report) -> Text:
+    def of(cls, source: Source, stated: str | None, report: ReadingReport) -> Text:
         """Finds the character set as `utf8` does, and checks the whole file. Raises Unreadable."""
         start = next(source.chunks(), b"")[:_START]
         charset = _wide_charset(start)
@@ -106,7 +106,7 @@ def _check_text(file: str, start: bytes) -> None:
         raise Unreadable(f"{file} is not text: save it as CSV, xlsx or Parquet")
 
 
-def _guessed(file: str, data: Bytes, report: Report) -> str:
+def _guessed(file: str, data: Bytes, report: ReadingReport) -> str:
     charset = _guess(data)
     report.notice(f"{file} is not UTF-8, and is read as {charset} (--param charset=NAME)")
     return charset

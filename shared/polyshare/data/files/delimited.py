@@ -20,7 +20,7 @@ from polyshare.data.files import grid, header
 from polyshare.data.files.charsets import Text
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, columns_of
 
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
@@ -43,7 +43,9 @@ _MIN_BLOCK, _BLOCK_PER_COLUMN = 1024**2, 16 * 1024  # bytes that Arrow parses at
 _T = TypeVar("_T")
 
 
-def read(file: str, text: Any, options: Options, report: Report, expected: header.Expected, most: int | None) -> Table:
+def read(
+    file: str, text: Any, options: Options, report: ReadingReport, expected: header.Expected, most: int | None
+) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
     top, rows, separator, is_spaced = _start(file, text, options, report, expected)
     body = None
@@ -54,7 +56,7 @@ def read(file: str, text: Any, options: Options, report: Report, expected: heade
 
 
 def parts(
-    file: str, text: Text, options: Options, report: Report, expected: header.Expected, size: int
+    file: str, text: Text, options: Options, report: ReadingReport, expected: header.Expected, size: int
 ) -> Iterator[Table]:
     """Like `read`, in parts of about `size` characters."""
     top, _, separator, is_spaced = _start(file, text, options, report, expected)
@@ -95,7 +97,7 @@ def lines(file: str, text: Any) -> Iterator[str]:
 
 
 def records(
-    file: str, text: Iterable[str], separator: str, report: Report, skip: int = 0, first: int = 1
+    file: str, text: Iterable[str], separator: str, report: ReadingReport, skip: int = 0, first: int = 1
 ) -> Iterator[Row]:
     """The rows of a text that starts in line `first`. A quotation mark that is never closed is part of its cell."""
     rest, again, used = itertools.islice(text, skip, None), deque[str](), list[str]()
@@ -142,7 +144,7 @@ def records(
 
 
 def _start(
-    file: str, text: Any, options: Options, report: Report, expected: header.Expected
+    file: str, text: Any, options: Options, report: ReadingReport, expected: header.Expected
 ) -> tuple[header.Top, Iterator[Row], str, bool]:
     """The start of the table, its rows, its separator, and whether spaces follow that."""
     csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
@@ -206,7 +208,7 @@ def _score(file: str, head: list[str], separator: str) -> float:
     """How well a separator fits the lines; 0 if it makes no table of them."""
     if not any(separator in line for line in head):
         return 0
-    rows = [cells for _, cells in records(file, head, separator, Report())]
+    rows = [cells for _, cells in records(file, head, separator, ReadingReport())]
     regular = _regular_rows(rows)
     if not regular:
         return 0

@@ -16,7 +16,7 @@ from polyshare.data.files import arff, charsets, delimited, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import BEGINNING, Bytes, Source, check_unpacked, naming
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table
 
 _NOTHING = Expected()
@@ -30,7 +30,7 @@ _NOT_DATA = {
 def read(
     source: Source,
     options: Options,
-    report: Report,
+    report: ReadingReport,
     expected: Expected = _NOTHING,
     *,
     most: int | None = None,
@@ -100,7 +100,7 @@ def sample(source: Source) -> np.ndarray | None:
     text = pa.py_buffer(source.read())
     try:
         lines = (line.lstrip("\ufeff") for line in delimited.lines(source.name, text))
-        rows = delimited.records(source.name, lines, ",", Report())
+        rows = delimited.records(source.name, lines, ",", ReadingReport())
         return np.array([[float(cell.strip() or "nan") for cell in cells] for _, cells in rows if cells], ndmin=2)
     except ValueError:
         return None

@@ -12,7 +12,7 @@ import pyarrow.compute as pc
 
 from polyshare.data.cells import dates, numbers
 from polyshare.data.files.header import FEW, Top, is_comment
-from polyshare.data.report import Report, Topic, Unreadable, counted, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, counted, listed
 from polyshare.data.table import Cells, Row, Table, check_size, flags, texts
 
 TOTAL = re.compile(
@@ -26,7 +26,7 @@ _MIN_SENTENCES = 3  # among its first rows, that make a column one of sentences
 _LISTED_LINES = 5
 
 
-def whole_rows(file: str, rows: Iterable[Row], width: int, report: Report) -> Iterator[Row]:
+def whole_rows(file: str, rows: Iterable[Row], width: int, report: ReadingReport) -> Iterator[Row]:
     """The rows without comments and footnotes. Raises Unreadable at a row of another width."""
     comments: list[int] = []
     notes: list[Row] = []  # allowed only at the end
@@ -49,13 +49,13 @@ def whole_rows(file: str, rows: Iterable[Row], width: int, report: Report) -> It
     _left_out(file, [line for line, _ in notes], "footnote", report)
 
 
-def table(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: Report) -> Table:
+def table(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: ReadingReport) -> Table:
     """The rows of data among these cells."""
     return next(tables(file, top, [(columns, lines)], separator, report))
 
 
 def tables(
-    file: str, top: Top, pieces: Iterable[tuple[list[Cells], np.ndarray]], separator: str, report: Report
+    file: str, top: Top, pieces: Iterable[tuple[list[Cells], np.ndarray]], separator: str, report: ReadingReport
 ) -> Iterator[Table]:
     """Like `table`, for consecutive pieces of a file. The last two become one part, which shows the footer."""
     held: list[Table] = []
@@ -82,7 +82,9 @@ def _with_columns_of(earlier: Table, part: Table) -> Table:
     return replace(earlier, columns={name: part.columns.get(name, empty) for name in earlier.columns}, lines=part.lines)
 
 
-def _data_rows(file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: Report) -> Table:
+def _data_rows(
+    file: str, top: Top, columns: list[Cells], lines: np.ndarray, separator: str, report: ReadingReport
+) -> Table:
     """The rows without empty ones, repeated headers and comments."""
     found = named(file, top.names, columns, lines, separator, report)
     first = pc.ascii_trim_whitespace(columns[0])
@@ -101,7 +103,12 @@ def _data_rows(file: str, top: Top, columns: list[Cells], lines: np.ndarray, sep
 
 
 def named(
-    file: str, names: Sequence[str] | None, columns: list[Cells], lines: np.ndarray, separator: str, report: Report
+    file: str,
+    names: Sequence[str] | None,
+    columns: list[Cells],
+    lines: np.ndarray,
+    separator: str,
+    report: ReadingReport,
 ) -> Table:
     """A table in which each column has a name of its own. Columns with neither name nor values are left out."""
     check_size(file, len(lines), len(columns))
@@ -167,7 +174,7 @@ def _rows_like(columns: list[Cells], first: Cells, wanted: Sequence[str]) -> np.
     return rows
 
 
-def _without_footer(found: Table, report: Report) -> Table:
+def _without_footer(found: Table, report: ReadingReport) -> Table:
     """The table without the totals and footnotes at its end."""
     columns, end = list(found.columns.values()), len(found)
     while len(columns) > 1 and end > max(1, len(found) - _MAX_FOOTNOTES):
@@ -215,6 +222,6 @@ def _is_note(text: str) -> bool:
     return not is_value and bool(TOTAL.fullmatch(text) or re.search(r"^[(*©_-]|:( |$)| .+ |^\d+ \w+$", text))
 
 
-def _left_out(file: str, lines: Sequence[int], what: str, report: Report) -> None:
+def _left_out(file: str, lines: Sequence[int], what: str, report: ReadingReport) -> None:
     if lines:
         report.add(Topic.LEFT_OUT, f"{counted(len(lines), what)} in {file}, line {listed(lines, _LISTED_LINES)}")

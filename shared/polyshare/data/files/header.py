@@ -14,7 +14,7 @@ from polyshare.data.cells import dates, numbers, words
 from polyshare.data.files import numeric_header, row_names
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, counted
+from polyshare.data.report import ReadingReport, Unreadable, counted
 from polyshare.data.table import Row, check_size
 
 ROWS = 200  # the first rows of a file, which are examined
@@ -56,7 +56,7 @@ class Top:
 
 
 def find(
-    file: str, rows: Iterator[Row], options: Options, report: Report, expected: Expected, *, quoted: bool = False
+    file: str, rows: Iterator[Row], options: Options, report: ReadingReport, expected: Expected, *, quoted: bool = False
 ) -> tuple[Top, Iterator[Row]]:
     """The start of the table and its rows of data. `quoted` says whether each row starts with a quotation mark."""
     head = _head(file, rows)
@@ -151,7 +151,7 @@ class _Sample:
         kinds = {column: Counter(_kind(row[column]) for row in later[-_TYPE_ROWS:]) for column in self.examined}
         self.typed = [column for column, kind in kinds.items() if kind["value"] > _VALUES_PER_TEXT * kind["text"]]
 
-    def start(self, stated: bool | None, expected: Expected, report: Report) -> tuple[int, bool]:
+    def start(self, stated: bool | None, expected: Expected, report: ReadingReport) -> tuple[int, bool]:
         """The position of the table's first row, and whether that is a header. `stated` is the parameter `header`."""
         first = self._below_titles(expected)
         if stated is False:

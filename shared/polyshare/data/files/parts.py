@@ -11,13 +11,15 @@ from polyshare.data.files import charsets, delimited, formats, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import BEGINNING, Source, naming
 from polyshare.data.options import Options
-from polyshare.data.report import Report
+from polyshare.data.report import ReadingReport
 from polyshare.data.table import Table
 
 SIZE = BEGINNING  # of a part: the characters of a text, or the bytes of numbers in memory
 
 
-def read(source: Source, options: Options, report: Report, expected: Expected, size: int = SIZE) -> Iterator[Table]:
+def read(
+    source: Source, options: Options, report: ReadingReport, expected: Expected, size: int = SIZE
+) -> Iterator[Table]:
     """Like `formats.read`. Delimited text, JSON Lines and Parquet come in parts. Raises Unreadable."""
     conventions = Conventions()
     marks: list[str] = []
@@ -27,7 +29,7 @@ def read(source: Source, options: Options, report: Report, expected: Expected, s
             yield replace(formats.with_partitions(part, source), conventions=conventions, decimal_marks=marks)
 
 
-def _parts(source: Source, options: Options, report: Report, expected: Expected, size: int) -> Iterator[Table]:
+def _parts(source: Source, options: Options, report: ReadingReport, expected: Expected, size: int) -> Iterator[Table]:
     start = bytes(next(source.chunks(), b""))
     kind = formats.binary_format(source, start)
     if kind == "parquet":

@@ -18,7 +18,7 @@ from polyshare.data.files import delimited, grid, header
 from polyshare.data.files.charsets import Text
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Cells, Table, as_text, check_size, flags
 
 _BATCH = 2000  # JSON rows that are converted at once
@@ -27,13 +27,13 @@ _STRINGS = (pa.string(), pa.large_string(), pa.string_view())
 _RARE_SHARE = 0.5  # a field is rare if a smaller share of the rows has a value for it
 
 
-def of_parquet(file: str, data: Bytes, report: Report, most: int | None) -> Table:
+def of_parquet(file: str, data: Bytes, report: ReadingReport, most: int | None) -> Table:
     parquet = _open_parquet(file, pa.BufferReader(pa.py_buffer(data)), len(data))
     found = parquet.read() if most is None else pa.Table.from_batches([next(parquet.iter_batches(most))])
     return of_arrow(file, found.replace_schema_metadata(parquet.schema_arrow.metadata), report)
 
 
-def parquet_parts(file: str, opened: IO[bytes], options: Options, report: Report, size: int) -> Iterator[Table]:
+def parquet_parts(file: str, opened: IO[bytes], options: Options, report: ReadingReport, size: int) -> Iterator[Table]:
     """The rows of a Parquet file, in parts of about `size` bytes of numbers."""
     parquet = _open_parquet(file, opened, opened.seek(0, io.SEEK_END), buffer_size=_PARQUET_BUFFER, pre_buffer=False)
     rows, first = max(header.ROWS, size // (8 * parquet.metadata.num_columns)), 1
@@ -55,7 +55,7 @@ def _open_parquet(file: str, opened: Any, size: int, **options: Any) -> Any:
     return parquet
 
 
-def of_arrow(file: str, found: Any, report: Report, first: int = 1, *, originals: bool = False) -> Table:
+def of_arrow(file: str, found: Any, report: ReadingReport, first: int = 1, *, originals: bool = False) -> Table:
     """A table of Arrow. `first` is the number of its first row."""
     index = (found.schema.pandas_metadata or {}).get("index_columns", [])
     while any(pa.types.is_struct(kind) for kind in found.schema.types):
@@ -69,7 +69,7 @@ def of_arrow(file: str, found: Any, report: Report, first: int = 1, *, originals
     return replace(table, originals=dict(zip(found.column_names, map(_decoded, found.columns), strict=True)))
 
 
-def of_json(file: str, text: Any, report: Report, most: int | None, *, originals: bool = False) -> Table:
+def of_json(file: str, text: Any, report: ReadingReport, most: int | None, *, originals: bool = False) -> Table:
     """JSON Lines, or a JSON document with rows or columns."""
     rows: Iterable[tuple[int, Any]]
     if not len(text):
@@ -81,7 +81,7 @@ def of_json(file: str, text: Any, report: Report, most: int | None, *, originals
     return _of_rows(file, itertools.islice(rows, most), report, originals=originals)
 
 
-def json_parts(file: str, text: Text, options: Options, report: Report, size: int) -> Iterator[Table]:
+def json_parts(file: str, text: Text, options: Options, report: ReadingReport, size: int) -> Iterator[Table]:
     """JSON Lines in parts of about `size` characters. A first pass finds the fields, which any row can lack."""
     fields: dict[str, Any] = {}
     for line, row in _parsed(file, _filled_lines(file, text)):
@@ -101,12 +101,12 @@ def _parsed(file: str, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, 
     return ((number, parse(file, line, number)) for number, line in lines)
 
 
-def of_document(file: str, document: Any, report: Report) -> Table:
+def of_document(file: str, document: Any, report: ReadingReport) -> Table:
     """The rows or columns of a JSON document that has been parsed."""
     return _of_rows(file, enumerate(_rows(document), 1), report)
 
 
-def of_frame(file: str, frame: Any, report: Report) -> Table:
+def of_frame(file: str, frame: Any, report: ReadingReport) -> Table:
     """A table of pandas."""
     columns = []
     empty = {}
@@ -190,7 +190,12 @@ def _is_list_of(value: Any, kind: type) -> bool:
 
 
 def _of_rows(
-    file: str, rows: Iterator[tuple[int, Any]], report: Report, fields: Sequence[str] = (), *, originals: bool = False
+    file: str,
+    rows: Iterator[tuple[int, Any]],
+    report: ReadingReport,
+    fields: Sequence[str] = (),
+    *,
+    originals: bool = False,
 ) -> Table:
     """`fields` are the columns in their order, if they are known."""
     chunks: dict[str, list[Any]] = {name: [] for name in fields}
@@ -303,7 +308,11 @@ def _empty_rows(column: Cells) -> np.ndarray:
 
 
 def _table(
-    file: str, columns: list[tuple[str, Cells | None]], lines: np.ndarray, report: Report, empty: Mapping[str, Any]
+    file: str,
+    columns: list[tuple[str, Cells | None]],
+    lines: np.ndarray,
+    report: ReadingReport,
+    empty: Mapping[str, Any],
 ) -> Table:
     """`empty` has the lines with an empty text, by column."""
     for name, cells in columns:

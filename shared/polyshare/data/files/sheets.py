@@ -14,14 +14,14 @@ import openpyxl
 from polyshare.data.files import grid, header
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, Unreadable, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
 from polyshare.data.table import Row, Table, as_text, columns_of
 
 _SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
 
 
 def read(
-    file: str, data: Bytes, options: Options, report: Report, expected: header.Expected, most: int | None
+    file: str, data: Bytes, options: Options, report: ReadingReport, expected: header.Expected, most: int | None
 ) -> Table:
     """See `formats.read`. Formulas count with the values that were saved with them."""
     packed = io.BytesIO(data)
@@ -35,7 +35,7 @@ def read(
     return grid.table(file, top, columns, lines, "", report)
 
 
-def _choose(file: str, sheets: list[Any], stated: str | None, report: Report) -> tuple[Any, int]:
+def _choose(file: str, sheets: list[Any], stated: str | None, report: ReadingReport) -> tuple[Any, int]:
     """The sheet with the table, and its width. `stated` is the parameter `sheet`."""
     heads = {sheet: head for sheet in sheets if (head := list(itertools.islice(_rows(sheet), header.ROWS)))}
     if not heads:

@@ -11,14 +11,14 @@ import numpy as np
 
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, as_typed, counted, listed
+from polyshare.data.report import ReadingReport, as_typed, counted, listed
 from polyshare.data.table import Table
 
 _CODE = re.compile(r"-?(9+[89]|8{3,}|7{3,})(\.9+)?|-9|-[1-9]0{2,}|-?3276[78]|65535|-?214748364[78]|4294967295|-127")
 _CODE_GAP = 1  # the least distance of a code from the other values, as a multiple of their range
 
 
-def check(tables: Sequence[Table], columns: Mapping[str, np.ndarray], options: Options, report: Report) -> None:
+def check(tables: Sequence[Table], columns: Mapping[str, np.ndarray], options: Options, report: ReadingReport) -> None:
     """`columns` has the values of the training tables' columns of numbers."""
     check_unstated(columns, options, report)
     _check_named_columns(tables, options, report)
@@ -26,7 +26,7 @@ def check(tables: Sequence[Table], columns: Mapping[str, np.ndarray], options: O
         _check_ordinary_values(tables, columns, code, options, report)
 
 
-def check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: Report) -> None:
+def check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: ReadingReport) -> None:
     """Warn of codes that the parameter `missing` lacks."""
     places: dict[float, list[str]] = {}
     for name, values in columns.items():
@@ -45,7 +45,7 @@ def check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: 
         )
 
 
-def _check_named_columns(tables: Sequence[Table], options: Options, report: Report) -> None:
+def _check_named_columns(tables: Sequence[Table], options: Options, report: ReadingReport) -> None:
     """Warn of an item COLUMN:VALUE without such a column, unless the whole item is a word in the tables."""
     first = tables[0]
     for column, value in options.missing_by_column():
@@ -57,7 +57,7 @@ def _check_named_columns(tables: Sequence[Table], options: Options, report: Repo
 
 
 def _check_ordinary_values(
-    tables: Sequence[Table], columns: Mapping[str, np.ndarray], code: float, options: Options, report: Report
+    tables: Sequence[Table], columns: Mapping[str, np.ndarray], code: float, options: Options, report: ReadingReport
 ) -> None:
     """Warn if a code for all columns also removes values that lie among the other values of a column."""
     as_written = replace(options, missing=None)

@@ -17,7 +17,7 @@ from polyshare.data.encoding import Encoding
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.options import TRAINING, Options
-from polyshare.data.report import Report, Topic, Unreadable, counted, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, counted, listed
 from polyshare.data.training import codes, inference, pitfalls, samples, series, splitting, target
 from polyshare.data.training.folds import Split
 from polyshare.data.training.inference import joined
@@ -53,7 +53,7 @@ class Dataset:
 
     def __init__(self, channels: Path, parameters: Mapping[str, str], *, images: bool = False) -> None:
         self._parameters = {name: text for name, text in parameters.items() if name not in TRAINING}
-        self.report = Report()
+        self.report = ReadingReport()
         self._parts = {split: _Parts() for split in SPLITS}
         self._options = options = Options.of(parameters)
         everything = _files_in(channels)
@@ -218,7 +218,9 @@ class Dataset:
         pitfalls.check_giveaways(used, x, y, self.report, classifies=classifies, time=time)
         return split
 
-    def _series(self, tables: Tables | None, used: Encoding, rows: dict[str, Rows], split: Split) -> series.Series:
+    def _series(
+        self, tables: Tables | None, used: Encoding, rows: dict[str, Rows], split: Split
+    ) -> series.TrainingSeries:
         """Arrays beside the tables of a split have no times."""
         if tables is None or split.time is None:
             return series.of_positions(split)

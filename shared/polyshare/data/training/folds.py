@@ -25,7 +25,7 @@ class Fold:
 
 
 @dataclass(frozen=True)
-class Key:
+class RowKey:
     """A value for each row, from a column or else from the row's position."""
 
     values: np.ndarray
@@ -37,8 +37,8 @@ class Split:
     """How rows are held out: the latest by `time`, whole `groups`, both, or else at random. `reason` says why."""
 
     reason: str
-    time: Key | None = None
-    groups: Key | None = None  # numbered from 0
+    time: RowKey | None = None
+    groups: RowKey | None = None  # numbered from 0
     holds_out: bool = True
 
     @property

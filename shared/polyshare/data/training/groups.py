@@ -18,7 +18,7 @@ from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import inference, keys
-from polyshare.data.training.folds import Key
+from polyshare.data.training.folds import RowKey
 from polyshare.data.training.identifiers import ID_NAME, PEOPLE
 from polyshare.data.training.neighbours import ranks
 
@@ -38,14 +38,14 @@ _JUMP_RATIO = 3  # to the steps within a group
 
 
 @dataclass(frozen=True)
-class Named:
+class GroupCandidates:
     """Columns with a suspicious name. The values confirm some as groups, and leave a doubt about others."""
 
-    confirmed: list[Key]  # the fewest groups first, so that patients come before their sessions
-    doubtful: list[Key]
+    confirmed: list[RowKey]  # the fewest groups first, so that patients come before their sessions
+    doubtful: list[RowKey]
 
 
-def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) -> Named:
+def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) -> GroupCandidates:
     confirmed, doubtful = [], []
     for name in filter(_is_suspicious, names):
         groups = keys.groups_of(tables, name, options)
@@ -63,10 +63,10 @@ def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) 
             is_plausible = _are_codes(tables, name, options)
             least = _MIN_PERHAPS_IDENTIFIED
         if is_plausible and _repeat(groups, least):
-            confirmed.append(Key(groups, name))
+            confirmed.append(RowKey(groups, name))
         elif is_plausible:
-            doubtful.append(Key(groups, name))
-    return Named(sorted(confirmed, key=lambda one: one.values.max()), doubtful)
+            doubtful.append(RowKey(groups, name))
+    return GroupCandidates(sorted(confirmed, key=lambda one: one.values.max()), doubtful)
 
 
 def possible(tables: Sequence[Table], name: str, rows: np.ndarray, options: Options) -> np.ndarray | None:
@@ -85,7 +85,7 @@ def possible(tables: Sequence[Table], name: str, rows: np.ndarray, options: Opti
     return groups if has_many_texts or _is_suspicious(name) else None
 
 
-def is_part_of(inner: Key, outer: Key) -> bool:
+def is_part_of(inner: RowKey, outer: RowKey) -> bool:
     """Whether each of the `inner` groups lies within one of the `outer` groups."""
     pairs = np.unique(inner.values * (outer.values.max() + 1) + outer.values)
     return len(pairs) == len(np.unique(inner.values))

@@ -18,7 +18,7 @@ from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files.grid import TOTAL
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, as_typed, counted, listed
+from polyshare.data.report import ReadingReport, Topic, as_typed, counted, listed
 from polyshare.data.table import Table
 
 MAX_CATEGORIES = 40  # per column, the most frequent
@@ -45,7 +45,13 @@ Unwanted = Callable[[Encoding, dict[str, list[np.ndarray]]], Collection[str]]
 
 
 def infer(
-    tables: Sequence[Table], names: Sequence[str], options: Options, report: Report, unwanted: Unwanted, *, fill: bool
+    tables: Sequence[Table],
+    names: Sequence[str],
+    options: Options,
+    report: ReadingReport,
+    unwanted: Unwanted,
+    *,
+    fill: bool,
 ) -> tuple[Encoding, np.ndarray]:
     """An encoding of these columns, and X. `fill` gives missing numbers their median, for models that need that."""
     rooms = [np.empty((len(table), len(names)), order="F") for table in tables]  # X, if all columns are numbers
@@ -90,7 +96,7 @@ def infer(
 
 
 def is_numeric(
-    tables: Sequence[Table], name: str, columns: Sequence[Numbers], options: Options, report: Report
+    tables: Sequence[Table], name: str, columns: Sequence[Numbers], options: Options, report: ReadingReport
 ) -> bool:
     """Whether a column is meant to have numbers, even if some cells have none."""
     if name in map(tables[0].find, options.categories):
@@ -103,7 +109,7 @@ def is_numeric(
 
 
 def _looks_numeric(
-    tables: Sequence[Table], name: str, columns: Sequence[Numbers], options: Options, report: Report
+    tables: Sequence[Table], name: str, columns: Sequence[Numbers], options: Options, report: ReadingReport
 ) -> bool:
     values = joined([one.values for one in columns])
     with_texts = [(table, one) for table, one in zip(tables, columns, strict=True) if len(one.others)]
@@ -177,7 +183,7 @@ def _are_mistakes(values: np.ndarray, texts: int, different: int) -> bool:
     return different <= _MAX_MISSING_WORDS and texts <= _MISSING_PER_NUMBER * len(values)
 
 
-def _number(name: str, columns: Sequence[Numbers], report: Report, *, fill: bool) -> Encoding:
+def _number(name: str, columns: Sequence[Numbers], report: ReadingReport, *, fill: bool) -> Encoding:
     values = joined([one.values for one in columns])
     finite = np.isfinite(values)
     if np.isnan(values).all():
@@ -230,7 +236,7 @@ def _orders(tables: Sequence[Table], names: Sequence[str], options: Options) -> 
     return dates.orders([dates.read(table, name, options) for table in tables for name in names])
 
 
-def _categories(tables: Sequence[Table], name: str, options: Options, report: Report) -> Encoding:
+def _categories(tables: Sequence[Table], name: str, options: Options, report: ReadingReport) -> Encoding:
     counts = words.count(tables, name, options)
     if not counts:
         report.add(Topic.LEFT_OUT, f"column {name!r} has no values")
@@ -254,7 +260,7 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
     return [{"column": name, "equals": text} for text in sorted(most_frequent)]
 
 
-def _merge_spellings(name: str, counts: Counter[str], report: Report) -> dict[str, int]:
+def _merge_spellings(name: str, counts: Counter[str], report: ReadingReport) -> dict[str, int]:
     """The count of each category of a column, under its main spelling."""
     groups = words.spellings(counts)
     if len(groups) < len(counts):

@@ -11,7 +11,7 @@ import pyarrow as pa
 from polyshare.data import encoding
 from polyshare.data.cells import numbers, times, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report
+from polyshare.data.report import ReadingReport
 from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import inference
 
@@ -64,7 +64,7 @@ def times_of(tables: Sequence[Table], name: str, options: Options, order: str | 
         return inference.joined([encoding.moments_of(table, name, order, options) for table in tables])
     if inference.has_times([table.head(_HEAD) for table in tables], name, options):
         return times.alone(column(tables, name))
-    return inference.joined([encoding.numbers_of(table, name, "", options, Report()) for table in tables])
+    return inference.joined([encoding.numbers_of(table, name, "", options, ReadingReport()) for table in tables])
 
 
 def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:

@@ -23,7 +23,7 @@ _MIN_NEARBY = 5
 _MIN_LOG_ROWS, _LOG_CORRELATION = 1000, 0.8
 
 
-class Labels:
+class ComparableLabels:
     """Labels, of which any two can be compared."""
 
     def __init__(self, y: np.ndarray, *, classifies: bool) -> None:
@@ -54,7 +54,7 @@ class Neighbours:
         self, x: np.ndarray, y: np.ndarray, columns: Mapping[int, str], order: np.ndarray, *, classifies: bool
     ) -> None:
         self.rows = order[_sample(len(y))]
-        self._labels = Labels(y[self.rows], classifies=classifies)
+        self._labels = ComparableLabels(y[self.rows], classifies=classifies)
         features = list(columns)[:_MAX_FEATURES]
         self._columns = np.array([columns[feature] for feature in features], str)
         self._x = np.zeros((len(self.rows), len(features)), np.float32)

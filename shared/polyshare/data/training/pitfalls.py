@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from polyshare.data.encoding import Encoding, kind_of
-from polyshare.data.report import Report, as_typed, listed
-from polyshare.data.training.neighbours import Labels
+from polyshare.data.report import ReadingReport, as_typed, listed
+from polyshare.data.training.neighbours import ComparableLabels
 
 _MIN_ROWS = 50  # fewer rows can fit by chance
 _SAMPLE = 2000
@@ -18,7 +18,7 @@ _MAX_SUMMED = 100  # features; with more, no sum is searched
 
 
 def check_giveaways(
-    encoding: Encoding, x: np.ndarray, y: np.ndarray, report: Report, *, classifies: bool, time: str | None
+    encoding: Encoding, x: np.ndarray, y: np.ndarray, report: ReadingReport, *, classifies: bool, time: str | None
 ) -> None:
     """Warn of columns from which the target can be read or added up. `x` has the first features of `encoding`.
 
@@ -33,7 +33,7 @@ def check_giveaways(
             features.setdefault(one["column"], []).append(at)
     if not features or len({one["column"] for one in encoding} - {time}) < 2:  # a model needs its only column
         return
-    sample, labels = x[rows], Labels(y[rows], classifies=classifies)
+    sample, labels = x[rows], ComparableLabels(y[rows], classifies=classifies)
     found = [name for name, places in features.items() if _decides(sample[:, places], labels)]
     if not found and not classifies:
         found = _summands(encoding, sample, y[rows])
@@ -48,7 +48,7 @@ def number_columns(encoding: Encoding, x: np.ndarray) -> dict[str, np.ndarray]:
     return {one["column"]: x[:, at] for at, one in enumerate(encoding) if kind_of(one) == "numbers"}
 
 
-def _decides(x: np.ndarray, labels: Labels) -> bool:
+def _decides(x: np.ndarray, labels: ComparableLabels) -> bool:
     """Whether rows have almost the same label as the next row in the order of these features."""
     if labels.error_of_guessing * len(x) < _MIN_ERRORS_OF_GUESSING / 2:
         return False

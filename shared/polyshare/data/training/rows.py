@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.data.cells.prose import Weights
-from polyshare.data.report import Report
+from polyshare.data.report import ReadingReport
 from polyshare.data.training.folds import Split
 
 
@@ -33,7 +33,7 @@ class Encoded:
     rules: dict[str, Any]
     classifies: bool
     split: Split  # for the validation, if there are no validation rows
-    report: Report
+    report: ReadingReport
     previous: dict[str, np.ndarray]  # by split, the position of the row before each row, if the rows have a time
 
     @property

@@ -12,7 +12,7 @@ from polyshare.data import layout
 from polyshare.data.files import formats
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 
 _MIN_IMAGES = 20  # fewer images beside a table are illustrations
 
@@ -37,7 +37,7 @@ def find(sources: Sequence[Source], options: Options, *, images: bool) -> layout
 
 
 def read(
-    sources: Sequence[Source], options: Options, report: Report
+    sources: Sequence[Source], options: Options, report: ReadingReport
 ) -> Iterator[tuple[Source, np.ndarray, np.ndarray]]:
     """Each file with its rows and labels. Images are uint8 (1, 3, size, size); damaged ones are left out."""
     for source in sources:

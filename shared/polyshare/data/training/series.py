@@ -23,21 +23,21 @@ _MIN_LENGTH = 3  # the mean number of rows in a series
 
 
 @dataclass(frozen=True)
-class Series:
+class TrainingSeries:
     """`previous` has the position of the row before each row, by split. `recorded` is the field of signature.json."""
 
     previous: dict[str, np.ndarray] = field(default_factory=dict)
     recorded: dict[str, Any] = field(default_factory=dict)
 
 
-def of_positions(split: Split) -> Series:
+def of_positions(split: Split) -> TrainingSeries:
     """For rows without a column of the time, which only the parameter `split` can put in order."""
-    return Series({"train": previous_rows(split.time.values)}) if split.time else Series()
+    return TrainingSeries({"train": previous_rows(split.time.values)}) if split.time else TrainingSeries()
 
 
 def of_tables(
     tables: Mapping[str, Sequence[Table]], target: str, y: np.ndarray, split: Split, used: Encoding, options: Options
-) -> Series:
+) -> TrainingSeries:
     """`y` are the training labels, and `used` are the features. The series is empty unless the split has a time."""
     if split.time is None or split.time.column is None:
         return of_positions(split)
@@ -54,7 +54,7 @@ def of_tables(
             times = keys.times_of(tables[name], time, options, order)
             previous[name] = previous_rows(times, keys.joint_groups_of(tables[name], group, options))
     recorded = {"time": time, "group": group[0] if len(group) == 1 else group, "order": order}
-    return Series(previous, {name: value for name, value in recorded.items() if value})
+    return TrainingSeries(previous, {name: value for name, value in recorded.items() if value})
 
 
 def group_columns(recorded: Mapping[str, Any]) -> list[str]:

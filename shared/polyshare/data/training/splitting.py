@@ -9,10 +9,10 @@ import numpy as np
 
 from polyshare.data.encoding import Encoding
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed
+from polyshare.data.report import ReadingReport, Unreadable, as_typed
 from polyshare.data.table import Table
 from polyshare.data.training import groups, keys, time_column
-from polyshare.data.training.folds import Key, Split, latest
+from polyshare.data.training.folds import RowKey, Split, latest
 from polyshare.data.training.neighbours import Neighbours
 
 _STATED = "as the parameter says"
@@ -26,7 +26,7 @@ def without_table(options: Options, rows: int) -> Split:
     if options.time or options.group:
         raise Unreadable("the parameters time and group name columns, so they need tables and exclude split")
     if options.split == "order":
-        return Split(_STATED, time=Key(np.arange(rows, dtype=np.float64)))
+        return Split(_STATED, time=RowKey(np.arange(rows, dtype=np.float64)))
     if options.split == "blocks":
         return Split(_STATED, groups=_blocks(rows))
     return Split(_STATED if options.split else "there is no time or group", holds_out=options.split != "none")
@@ -39,7 +39,7 @@ class Chooser:
     """
 
     def __init__(
-        self, tables: Mapping[str, Sequence[Table]], names: Sequence[str], options: Options, report: Report
+        self, tables: Mapping[str, Sequence[Table]], names: Sequence[str], options: Options, report: ReadingReport
     ) -> None:
         self._tables, self._names, self._options, self._report = tables["train"], names, options, report
         self._held_out = {split: found for split, found in tables.items() if split != "train"}
@@ -74,7 +74,7 @@ class Chooser:
             return Split(_STATED, time, self._groups())
         return self._unstated(time, neighbours)
 
-    def _unstated(self, time: Key | None, neighbours: Neighbours) -> Split:
+    def _unstated(self, time: RowKey | None, neighbours: Neighbours) -> Split:
         if not time:
             self._check_unreadable_times()
         if time and self.group:
@@ -132,7 +132,7 @@ class Chooser:
                 f"the score may be too high for a new one. Without {split} files, whole groups are held out"
             )
 
-    def _check_times_of(self, split: str, own: np.ndarray, time: Key, neighbours: Neighbours) -> None:
+    def _check_times_of(self, split: str, own: np.ndarray, time: RowKey, neighbours: Neighbours) -> None:
         """Warn if the user's own validation or test rows lie between training rows that resemble their neighbours."""
         between = int(np.sum((own > np.nanmin(time.values)) & (own < np.nanmax(time.values))))
         if between > len(own) / 2 and neighbours.follow_each_other():
@@ -141,7 +141,7 @@ class Chooser:
                 f"may be too high for later rows. Without {split} files, the latest rows are held out"
             )
 
-    def _check_known_groups(self, time: Key, resembling: Key) -> None:
+    def _check_known_groups(self, time: RowKey, resembling: RowKey) -> None:
         """Warn if most of the latest rows belong to groups that the model has learnt."""
         late = latest(time.values)
         name = resembling.column
@@ -152,15 +152,15 @@ class Chooser:
                 "meet only the same ones"
             )
 
-    def _groups(self) -> Key | None:
+    def _groups(self) -> RowKey | None:
         if self.group is None:
             return None
         numbered = keys.groups_of(self._tables, self.group, self._options)
         if not numbered.any():
             raise Unreadable(f"all rows have the same {self.group!r}: the parameter group needs two or more groups")
-        return Key(numbered, self.group)
+        return RowKey(numbered, self.group)
 
-    def _stated_time(self, orders: dict[str, str]) -> Key | None:
+    def _stated_time(self, orders: dict[str, str]) -> RowKey | None:
         if not self._options.time:
             return None
         name = self._tables[0].need(self._options.time)
@@ -173,9 +173,9 @@ class Chooser:
             raise Unreadable(f"{problem}, but {name!r} has other texts. {_UNKNOWN_TIMES}") from error
         if len(np.unique(values[~np.isnan(values)])) < 2:
             raise Unreadable(f"the parameter time needs a column with two or more different times, unlike {name!r}")
-        return Key(values, name)
+        return RowKey(values, name)
 
-    def _both(self, time: Key) -> Split:
+    def _both(self, time: RowKey) -> Split:
         self._report.warn(
             f"the rows have a time and groups, so the score is the safest: for later rows of a new {self.group!r}. "
             f"Use --param time={as_typed(time.column)} if the model will meet only the same ones, or "
@@ -183,7 +183,7 @@ class Chooser:
         )
         return Split("these columns tell the time and the group", time, self._groups())
 
-    def _resembling_groups(self, neighbours: Neighbours) -> Key | None:
+    def _resembling_groups(self, neighbours: Neighbours) -> RowKey | None:
         """The column whose groups of rows give away each other's labels most, if there is one."""
         leaks: dict[str, float] = {}
         for name in self._names[:_MAX_COLUMNS]:
@@ -193,8 +193,8 @@ class Chooser:
         if not any(leaks.values()):
             return None
         name = max(leaks, key=lambda one: leaks[one])
-        return Key(keys.groups_of(self._tables, name, self._options), name)
+        return RowKey(keys.groups_of(self._tables, name, self._options), name)
 
 
-def _blocks(rows: int) -> Key:
-    return Key(np.arange(rows) * _BLOCKS // rows)
+def _blocks(rows: int) -> RowKey:
+    return RowKey(np.arange(rows) * _BLOCKS // rows)

@@ -16,11 +16,11 @@ from polyshare.data.files import formats
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, Unreadable, as_typed, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, as_typed, listed
 from polyshare.data.table import Table
 from polyshare.data.training import identifiers, inference, keys, target_column, time_column, vocabulary
 from polyshare.data.training.splitting import Chooser
-from polyshare.data.training.target import Target, has_classes
+from polyshare.data.training.target import TargetColumn, has_classes
 
 _MIN_SUMMED = 11  # values in a column, with their sum; fewer can add up by chance
 _SUM_TOLERANCE = 1e-6  # relative
@@ -51,7 +51,9 @@ class Tables:
     `chooser` chooses how the training rows are validated.
     """
 
-    def __init__(self, splits: layout.Splits, everything: Sequence[Source], options: Options, report: Report) -> None:
+    def __init__(
+        self, splits: layout.Splits, everything: Sequence[Source], options: Options, report: ReadingReport
+    ) -> None:
         self.options, self.report = options, report
         self.tables: dict[str, list[Table]] = {}
         self.labels: dict[str, list[np.ndarray]] = {}
@@ -70,7 +72,7 @@ class Tables:
 
         tests = held_out.get("test", [])
         name, self.reason = target_column.choose(first, usable, tests, everything, self.options, report)
-        self.target = Target.infer(training, name, self.options, report)
+        self.target = TargetColumn.infer(training, name, self.options, report)
         if dropped:
             report.add(Topic.LEFT_OUT, f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
 
@@ -183,7 +185,7 @@ class Tables:
         found = []
         for source in sources:
             required = bool(self.options.files) or layout.rank(source) <= self._best_rank
-            notes = Report()  # kept only if the file can be read
+            notes = ReadingReport()  # kept only if the file can be read
             try:
                 table = formats.read(source, self.options, notes, expected)
             except Unreadable as error:

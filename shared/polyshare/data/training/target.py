@@ -11,7 +11,7 @@ import numpy as np
 from polyshare.data import encoding
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, Unreadable, as_typed, counted, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, as_typed, counted, listed
 from polyshare.data.table import Table
 from polyshare.data.training import inference
 
@@ -25,7 +25,7 @@ _ADVICE = "name another column with --param target=COLUMN"
 
 
 @dataclass(frozen=True)
-class Target:
+class TargetColumn:
     """A column of numbers, or of the texts in `classes`."""
 
     name: str
@@ -33,7 +33,7 @@ class Target:
     unit: str = ""
 
     @classmethod
-    def infer(cls, tables: Sequence[Table], name: str, options: Options, report: Report) -> Target:
+    def infer(cls, tables: Sequence[Table], name: str, options: Options, report: ReadingReport) -> TargetColumn:
         columns = [numbers.read(table, name, options) for table in tables]
         if are_numbers(tables, name, columns, options, report):
             if all(np.isnan(one.values).all() for one in columns):
@@ -49,7 +49,7 @@ class Target:
             )
         return cls(name, _classes(name, counts, report))
 
-    def read(self, table: Table, options: Options, report: Report) -> tuple[Table, np.ndarray]:
+    def read(self, table: Table, options: Options, report: ReadingReport) -> tuple[Table, np.ndarray]:
         """The rows that have a label, and their labels."""
         name = table.need(self.name)
         if self.classes is None:
@@ -73,7 +73,7 @@ class Target:
 
 
 def are_numbers(
-    tables: Sequence[Table], name: str, columns: Sequence[numbers.Numbers], options: Options, report: Report
+    tables: Sequence[Table], name: str, columns: Sequence[numbers.Numbers], options: Options, report: ReadingReport
 ) -> bool:
     """Whether the labels are numbers, and not the names of classes."""
     is_numeric = inference.is_numeric(tables, name, columns, options, report)
@@ -104,7 +104,7 @@ def typed(labels: np.ndarray, *, classifies: bool) -> np.ndarray:
     return labels.astype(np.int64) if _are_whole(labels) else np.array([str(one) for one in labels.tolist()])
 
 
-def _classes(name: str, counts: Counter[str], report: Report) -> list[str]:
+def _classes(name: str, counts: Counter[str], report: ReadingReport) -> list[str]:
     """The classes among the texts of a column. Spellings of the same text become one class."""
     groups = words.spellings(counts)
     if merged := [" = ".join(map(repr, group)) for group in groups if len(group) > 1]:

@@ -9,7 +9,7 @@ from polyshare.data.files import formats
 from polyshare.data.files.sources import Source
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed
+from polyshare.data.report import ReadingReport, Unreadable, as_typed
 from polyshare.data.table import Table
 from polyshare.data.training import vocabulary
 
@@ -17,7 +17,12 @@ _TARGET_NAMES = ("target", "label", "labels", "class", "outcome")
 
 
 def choose(
-    table: Table, usable: list[str], tests: list[Table], everything: Sequence[Source], options: Options, report: Report
+    table: Table,
+    usable: list[str],
+    tests: list[Table],
+    everything: Sequence[Source],
+    options: Options,
+    report: ReadingReport,
 ) -> tuple[str, str]:
     """The name of the target among the `usable` columns, and the reason for the report. Raises Unreadable."""
     if options.target is not None:
@@ -28,7 +33,7 @@ def choose(
     return _likely_target(table, usable, options, report)
 
 
-def _likely_target(table: Table, usable: list[str], options: Options, report: Report) -> tuple[str, str]:
+def _likely_target(table: Table, usable: list[str], options: Options, report: ReadingReport) -> tuple[str, str]:
     """The last column, unless it has free text."""
     named = [name for name in usable if name not in table.unnamed] or usable
     if not named:
@@ -49,7 +54,7 @@ def _submission_target(source: Source, usable: list[str], test: Table) -> str | 
     if not source.stem.endswith("submission"):
         return None
     with suppress(Unreadable):
-        submission = formats.read(source, Options(), Report(), most=10)
+        submission = formats.read(source, Options(), ReadingReport(), most=10)
         names = [name for name in usable if submission.find(name) and not test.find(name)]
         if len(names) == 1:
             return names[0]

@@ -15,7 +15,7 @@ from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import inference, keys
-from polyshare.data.training.folds import Key
+from polyshare.data.training.folds import RowKey
 from polyshare.data.training.identifiers import ID_NAME
 from polyshare.data.training.neighbours import is_sorted
 
@@ -34,9 +34,9 @@ _UNIX_TIMES = [(5e8 * unit, 2.5e9 * unit) for unit in (1, 1e3, 1e6, 1e9)]  # 198
 _ONE_WAY = 0.8  # the share of steps in one direction among years that are sorted within each country or the like
 
 
-def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders: dict[str, str]) -> Key | None:
+def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders: dict[str, str]) -> RowKey | None:
     """The best column for the time of each row. `orders` has the order of day and month, by column."""
-    found: dict[tuple[bool, bool, int], Key] = {}  # the first column of each rank
+    found: dict[tuple[bool, bool, int], RowKey] = {}  # the first column of each rank
     for name in names:
         has_dates = keys.has_dates(tables, name, options)
         if has_dates or has_time_name(name) or _are_unix_times(keys.first_numbers(tables[0], name, options)):
@@ -44,11 +44,11 @@ def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders
                 values = keys.times_of(tables, name, options, orders.get(name))
                 if _are_times(values, name, has_dates=has_dates):
                     rank = is_sorted(values), has_dates, len(np.unique(values))
-                    found.setdefault(rank, Key(values, name))
+                    found.setdefault(rank, RowKey(values, name))
     return found[max(found)] if found else None
 
 
-def of_parts(tables: Sequence[Table], options: Options) -> Key | None:
+def of_parts(tables: Sequence[Table], options: Options) -> RowKey | None:
     """The time of a log whose columns year, month and perhaps day and hour rise together from row to row."""
     values = np.zeros(sum(map(len, tables)))
     names = list(itertools.takewhile(tables[0].find, _PARTS))
@@ -60,7 +60,7 @@ def of_parts(tables: Sequence[Table], options: Options) -> Key | None:
     except Unreadable:
         return None
     is_log = np.all(np.diff(values) >= 0) and len(np.unique(values)) >= _MIN_TIMES
-    return Key(values) if is_log else None
+    return RowKey(values) if is_log else None
 
 
 def unreadable(tables: Sequence[Table], names: Sequence[str], options: Options) -> list[str]:

@@ -15,7 +15,7 @@ from polyshare.data.cells import prose, words
 from polyshare.data.encoding import Encoding
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic
+from polyshare.data.report import ReadingReport, Topic
 from polyshare.data.table import Table, texts
 from polyshare.data.training import inference
 
@@ -47,7 +47,7 @@ def is_free_text(tables: Sequence[Table], name: str, options: Options) -> bool:
     return bool(np.mean(lengths) >= needed) and not inference.has_dates(tables, name, options)
 
 
-def infer(tables: Sequence[Table], names: Sequence[str], report: Report, *, sparse: bool) -> Encoding:
+def infer(tables: Sequence[Table], names: Sequence[str], report: ReadingReport, *, sparse: bool) -> Encoding:
     """A feature for each of the most frequent words of these columns."""
     rows = sum(map(len, tables))
     room = MAX_WORDS if sparse else min(MAX_WORDS, _MAX_DENSE_CELLS // rows)
@@ -66,7 +66,7 @@ def infer(tables: Sequence[Table], names: Sequence[str], report: Report, *, spar
     return found
 
 
-def weights(tables: Sequence[Table], features: Encoding, report: Report) -> prose.Weights:
+def weights(tables: Sequence[Table], features: Encoding, report: ReadingReport) -> prose.Weights:
     """The values of these features, which are words, in the tables one below the other."""
     rows, columns, values = [], [], []
     first_row = 0

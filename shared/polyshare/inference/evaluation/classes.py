@@ -11,7 +11,7 @@ import numpy as np
 
 from polyshare.data.cells import words
 from polyshare.data.positive import NO_AND_YES, positive_class
-from polyshare.data.report import Report, counted, listed
+from polyshare.data.report import ReadingReport, counted, listed
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
 
@@ -55,7 +55,7 @@ class Classes:
         return [by_term.get(_without_underscores(text), _NONE) for text in texts]
 
 
-def match(labels: Labels, classes: Classes, report: Report, *, are_all: bool = True) -> np.ndarray:
+def match(labels: Labels, classes: Classes, report: ReadingReport, *, are_all: bool = True) -> np.ndarray:
     """The position of each row's class. Labels that match none get positions after the classes. Raises Failure.
 
     The classes `are_all` of the model's, or else only those that it has answered.
@@ -84,7 +84,7 @@ def match(labels: Labels, classes: Classes, report: Report, *, are_all: bool = T
 
 
 def positive(
-    true: np.ndarray, names: Mapping[int, str], stated: Sequence[str], origin: str, report: Report
+    true: np.ndarray, names: Mapping[int, str], stated: Sequence[str], origin: str, report: ReadingReport
 ) -> int | None:
     """The positive class, if the labels have two classes. `names` are the labels of the `true` ones. Raises Failure."""
     if stated and (len(stated) > 1 or len(names) != 2):

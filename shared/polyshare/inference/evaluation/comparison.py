@@ -8,15 +8,15 @@ from typing import Protocol
 import numpy as np
 
 from polyshare.data import scores
-from polyshare.data.scores import Answers, ClassScores
-from polyshare.inference.evaluation.output import Batch
+from polyshare.data.scores import ClassScores, LabelledAnswers
+from polyshare.inference.evaluation.output import OutputBatch
 
 
 @dataclass(frozen=True)
 class Comparison:
     """Classes are positions in `answers`. `classes` has the model's names for them, and `labels` those of the data."""
 
-    answers: Answers
+    answers: LabelledAnswers
     classes: list[str] = field(default_factory=list)
     labels: dict[int, str] = field(default_factory=dict)  # of the classes that occur
 
@@ -24,15 +24,17 @@ class Comparison:
 class Collector(Protocol):
     """Receives a model's outputs in the order of the labels. Both methods raise Failure."""
 
-    def add(self, batch: Batch) -> None: ...
+    def add(self, batch: OutputBatch) -> None: ...
 
     def compare(self) -> Comparison: ...
 
 
-def of_quantities(true: np.ndarray, predicted: np.ndarray) -> Answers:
-    return Answers(true, predicted, scores.baseline(true, len(true), classifies=False), classifies=False)
+def of_quantities(true: np.ndarray, predicted: np.ndarray) -> LabelledAnswers:
+    return LabelledAnswers(true, predicted, scores.baseline(true, len(true), classifies=False), classifies=False)
 
 
-def of_classes(true: np.ndarray, predicted: np.ndarray, ranked: ClassScores | None, positive: int | None) -> Answers:
+def of_classes(
+    true: np.ndarray, predicted: np.ndarray, ranked: ClassScores | None, positive: int | None
+) -> LabelledAnswers:
     trivial = scores.baseline(true, len(true), classifies=True)
-    return Answers(true, predicted, trivial, classifies=True, scores=ranked, positive=positive)
+    return LabelledAnswers(true, predicted, trivial, classifies=True, scores=ranked, positive=positive)

@@ -9,20 +9,20 @@ from polyshare.data import layout
 from polyshare.data.files import sources
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, Unreadable, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
 from polyshare.data.training import samples as training_samples
 from polyshare.inference.evaluation import samples
 from polyshare.inference.evaluation.failure import Failure
-from polyshare.inference.evaluation.request import Request
-from polyshare.inference.evaluation.rows import SPLITS, Rows
-from polyshare.inference.evaluation.tables import Tables
+from polyshare.inference.evaluation.request import ScoringRequest
+from polyshare.inference.evaluation.rows import SPLITS, LabelledRows
+from polyshare.inference.evaluation.tables import EvaluationTables
 from polyshare.inference.predictor import Predictor
 from polyshare.inference.pretrained.media import SUFFIXES
 
 _MEDIA = (*SUFFIXES["image"], *SUFFIXES["sound"])
 
 
-def read(folder: Path, predictor: Predictor, request: Request, report: Report) -> Rows:
+def read(folder: Path, predictor: Predictor, request: ScoringRequest, report: ReadingReport) -> LabelledRows:
     """The labelled rows in a folder. Raises Failure or Unreadable."""
     everything = files_in(folder)
     rows = _rows(everything, predictor, request, report)
@@ -37,7 +37,9 @@ def files_in(folder: Path) -> list[Source]:
     return sources.find(folder / "test" if (folder / "test").is_dir() else folder)
 
 
-def _rows(files: Sequence[Source], predictor: Predictor, request: Request, report: Report) -> Rows:
+def _rows(
+    files: Sequence[Source], predictor: Predictor, request: ScoringRequest, report: ReadingReport
+) -> LabelledRows:
     if in_folders := _in_class_folders(files, predictor, request):
         _refuse_columns(request, "files in the folders of their classes")
         return samples.of_folders(_first_split(in_folders), predictor, request.parameters.get("charset"), report)
@@ -48,7 +50,7 @@ def _rows(files: Sequence[Source], predictor: Predictor, request: Request, repor
     arrays = [one for one in scored if one.suffix == ".npz"]
     if not arrays:
         tables = {split: [one for one in found if one.suffix != ".npz"] for split, found in splits.items()}
-        return Tables(predictor, request, report).read(
+        return EvaluationTables(predictor, request, report).read(
             {split: found for split, found in tables.items() if found}, files
         )
     _refuse_columns(request, "arrays")
@@ -57,7 +59,7 @@ def _rows(files: Sequence[Source], predictor: Predictor, request: Request, repor
     return samples.of_arrays(arrays, predictor, report)
 
 
-def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: Request) -> layout.Splits:
+def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: ScoringRequest) -> layout.Splits:
     """The files that are one sample each; none if the data are tables or arrays."""
     suffixes = SUFFIXES.get(predictor.takes.removesuffix("s"), ())
     if not request.rules.get("processing"):
@@ -87,7 +89,7 @@ def _first_split(splits: layout.Splits) -> list[Source]:
     return next(splits[split] for split in SPLITS if split in splits)
 
 
-def _refuse_columns(request: Request, kind: str) -> None:
+def _refuse_columns(request: ScoringRequest, kind: str) -> None:
     if request.by is not None:
         raise Failure("data", f"the data are {kind}, so they have no column {request.by!r}: evaluate without --by")
     if "target" in request.parameters:

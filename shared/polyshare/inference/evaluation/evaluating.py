@@ -8,14 +8,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from polyshare.data.report import Line, Report, Topic, Totals, counted
-from polyshare.data.scores import Answers, Previous
+from polyshare.data.report import Line, ReadingReport, Topic, Totals, counted
+from polyshare.data.scores import LabelledAnswers, Previous
 from polyshare.inference.evaluation import dataset, groups, result, seen, targets
 from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure, reported_as
-from polyshare.inference.evaluation.output import Batch, Output
-from polyshare.inference.evaluation.request import Request
-from polyshare.inference.evaluation.rows import Rows
+from polyshare.inference.evaluation.output import OutputBatch, ScoredOutput
+from polyshare.inference.evaluation.request import ScoringRequest
+from polyshare.inference.evaluation.rows import LabelledRows
 from polyshare.inference.predictor import Predictor
 from polyshare.inference.session import RunFailed
 
@@ -24,16 +24,16 @@ SEEN = "seen"
 _MAX_LINE = 1000  # characters; the limit keeps the result below 1 MiB
 
 
-def evaluate(model: Path, data: Path, request: Request, trained: Sequence[Path] = ()) -> dict[str, Any]:
+def evaluate(model: Path, data: Path, request: ScoringRequest, trained: Sequence[Path] = ()) -> dict[str, Any]:
     """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure.
 
     With the folders of the datasets that the model was `trained` on, the further key SEEN counts the rows in both.
     """
     report = Totals()
-    findings = Report()  # apart, so that many warnings about single rows can't crowd them out
+    findings = ReadingReport()  # apart, so that many warnings about single rows can't crowd them out
     with reported_as("model"):
         predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # as many as a job has cores
-    output = Output.of(predictor, request.rules, model / "certificate.json")
+    output = ScoredOutput.of(predictor, request.rules, model / "certificate.json")
     with reported_as("data"):
         rows = dataset.read(data, predictor, request, report)
     _check_count(rows, request.least_rows)
@@ -66,7 +66,7 @@ def evaluate(model: Path, data: Path, request: Request, trained: Sequence[Path] 
     }
 
 
-def _check_count(rows: Rows, least: int) -> None:
+def _check_count(rows: LabelledRows, least: int) -> None:
     count = len(rows)
     if not count and len(rows.labels) > 1:
         raise Failure("labels", "no row has a label for all targets: evaluate each with --param target=COLUMN")
@@ -76,7 +76,9 @@ def _check_count(rows: Rows, least: int) -> None:
         raise Failure("rows", f"the data have {counted(count, 'row')} with a label; the evaluation needs {least:,}")
 
 
-def _compare(rows: Rows, output: Output, request: Request, findings: Report) -> list[Comparison]:
+def _compare(
+    rows: LabelledRows, output: ScoredOutput, request: ScoringRequest, findings: ReadingReport
+) -> list[Comparison]:
     """Run the model, and put its answers beside the labels of each target."""
     with reported_as("inputs"), reported_as("model", RunFailed):
         batches = _batches(rows, output)
@@ -93,7 +95,7 @@ def _compare(rows: Rows, output: Output, request: Request, findings: Report) -> 
     return found
 
 
-def _batches(rows: Rows, output: Output) -> Iterator[Batch]:
+def _batches(rows: LabelledRows, output: ScoredOutput) -> Iterator[OutputBatch]:
     for count, runs in rows.answer():
         batches = list(map(output.batch, runs))
         if (answered := sum(len(batch.answers) for batch in batches)) != count:
@@ -103,11 +105,11 @@ def _batches(rows: Rows, output: Output) -> Iterator[Batch]:
         yield from (batch for batch in batches if len(batch.answers))
 
 
-def _with_previous(answers: Answers, rows: Rows) -> Answers:
+def _with_previous(answers: LabelledAnswers, rows: LabelledRows) -> LabelledAnswers:
     return answers if rows.previous is None else replace(answers, previous=Previous.of(answers.true, rows.previous))
 
 
-def _warn_of_trivial(answers: Answers, subject: str, findings: Report) -> None:
+def _warn_of_trivial(answers: LabelledAnswers, subject: str, findings: ReadingReport) -> None:
     if not answers.beats_baseline():
         trivial = "the most frequent class" if answers.classifies else "the mean"
         findings.warn(f"{subject} is no better than always answering {trivial}")

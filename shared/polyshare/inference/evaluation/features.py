@@ -9,17 +9,17 @@ from polyshare.data.inputs import Reader
 from polyshare.data.options import Options
 from polyshare.data.table import Table
 from polyshare.inference.evaluation.failure import Failure
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.request import ScoringRequest
 from polyshare.inference.predictor import Predictor
 
 
 @dataclass(frozen=True)
-class Features:
+class FeatureReader:
     """`reader` is that of the predictor. All methods raise Failure or Unreadable."""
 
     predictor: Predictor
     reader: Reader
-    request: Request
+    request: ScoringRequest
 
     def check(self, table: Table, labels: Collection[str]) -> None:
         """Refuse a model that takes one of the columns of `labels` by name."""

@@ -14,17 +14,17 @@ import numpy as np
 
 from polyshare.data.cells import numbers
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed, counted
+from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted
 from polyshare.data.table import Table
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.request import ScoringRequest
 
 _OF_FILES = ("sheet", "separator", "skip", "header")
 _OF_LABELS = ("missing", "numbers", "categories", "decimal")
 _COMPARED_ROWS = 20  # of a text file, whose first part can have any length
 
 FirstPart = Callable[[Options], Table]  # raises Unreadable
-ReadLabels = Callable[[Options, Report], Labels]
+ReadLabels = Callable[[Options, ReadingReport], Labels]
 
 
 class Inheritance:
@@ -33,7 +33,7 @@ class Inheritance:
     `options` are free of the parameters that can select rows. `decisive` collects those that did.
     """
 
-    def __init__(self, model: Options, request: Request, report: Report) -> None:
+    def __init__(self, model: Options, request: ScoringRequest, report: ReadingReport) -> None:
         self._report, self._is_blind = report, request.blind
         recorded = (request.rules.get("reading") or {}).get("parameters", {})
         self._offered = {name: value for name, value in recorded.items() if name not in request.parameters}
@@ -76,7 +76,7 @@ class Inheritance:
         return found
 
     def _note_decisive(self, offered: dict[str, str], found: Labels, read: ReadLabels) -> None:
-        plain = read(self.options, Report())
+        plain = read(self.options, ReadingReport())
         if _have_same_values(found, plain):
             return
         decisive = self._decisive_among(offered, plain, read)
@@ -89,7 +89,7 @@ class Inheritance:
         )
 
     def _warn_of_ignored(self, offered: dict[str, str], plain: Labels, read: ReadLabels) -> None:
-        if not _have_same_values(read(self._with(offered), Report()), plain):
+        if not _have_same_values(read(self._with(offered), ReadingReport()), plain):
             flags = _as_flags(self._decisive_among(offered, plain, read))
             self._report.warn(
                 f"the model was trained with {flags}, which would change the scored labels. A partner's model can't "
@@ -100,7 +100,7 @@ class Inheritance:
         """The parameters that change the `plain` labels alone; all, if they do so only together."""
         found = {}
         for name, value in offered.items():
-            if not _have_same_values(read(self._with({name: value}), Report()), plain):
+            if not _have_same_values(read(self._with({name: value}), ReadingReport()), plain):
                 found[name] = value
         return found or offered
 

@@ -10,7 +10,7 @@ import pyarrow as pa
 
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, counted
+from polyshare.data.report import ReadingReport, Topic, counted
 from polyshare.data.table import Table, texts
 from polyshare.data.training import target
 from polyshare.inference.evaluation.failure import Failure
@@ -34,12 +34,17 @@ class Labels:
 
     @classmethod
     def read(
-        cls, tables: Sequence[Table], origin: str, options: Options, report: Report, classes: Collection[str] = ()
+        cls,
+        tables: Sequence[Table],
+        origin: str,
+        options: Options,
+        report: ReadingReport,
+        classes: Collection[str] = (),
     ) -> Labels:
         """Read tables of one column with the same name. A word such as NA is a label if it is among the `classes`."""
         (name,) = tables[0].columns
         columns = [numbers.read(table, name, options) for table in tables]
-        are_numbers = target.are_numbers(tables, name, columns, options, Report())
+        are_numbers = target.are_numbers(tables, name, columns, options, ReadingReport())
         missing = []
         for table, column in zip(tables, columns, strict=True):
             missing.append(_missing(table, column, options, classes, are_numbers=are_numbers))
@@ -82,7 +87,7 @@ class Labels:
             values[codes] = self.values
         return found, values, codes
 
-    def quantities(self, report: Report) -> np.ndarray:
+    def quantities(self, report: ReadingReport) -> np.ndarray:
         """The labels as finite numbers; true is 1 and false 0. Raises Failure."""
         if self.ambiguity:
             raise Failure("labels", self.ambiguity)
@@ -139,7 +144,7 @@ def _missing(
     return np.asarray(missing & ~is_class[codes])
 
 
-def _report_missing(table: Table, missing: np.ndarray, report: Report) -> None:
+def _report_missing(table: Table, missing: np.ndarray, report: ReadingReport) -> None:
     rows = np.flatnonzero(missing)
     if not len(rows):
         return

@@ -10,20 +10,20 @@ import numpy as np
 
 from polyshare.data import positive
 from polyshare.data.cells import words
-from polyshare.data.report import Report, as_typed, listed
+from polyshare.data.report import ReadingReport, as_typed, listed
 from polyshare.data.scores import ClassScores
 from polyshare.inference.evaluation import classes, comparison
 from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.output import Batch, Output
+from polyshare.inference.evaluation.output import OutputBatch, ScoredOutput
 
 _OUTLIER, _INLIER = -1, 1  # the answers
 _CLEARLY_RARE = 1 / 3  # labels of unknown meaning are outliers if they have at most this share of the rows
 _NO = [no for no, _ in positive.NO_AND_YES]
 
 
-def is_detector(output: Output, first: Batch, known: Sequence[Any]) -> bool:
+def is_detector(output: ScoredOutput, first: OutputBatch, known: Sequence[Any]) -> bool:
     """Whether a model has no classes, and answers a row with -1 or 1 and a single score."""
     if known or not output.is_label or first.scores is None or first.scores.shape[1] != 1:
         return False
@@ -37,8 +37,8 @@ class Detections:
     Raises Failure if the labels don't show which of them are outliers.
     """
 
-    def __init__(self, labels: Labels, stated: Sequence[str], report: Report) -> None:
-        self._batches: list[Batch] = []
+    def __init__(self, labels: Labels, stated: Sequence[str], report: ReadingReport) -> None:
+        self._batches: list[OutputBatch] = []
         codes = classes.spelling_codes(labels)
         names = labels.names(codes)
         rows = dict(zip(names.values(), np.bincount(codes).tolist(), strict=True))
@@ -51,7 +51,7 @@ class Detections:
             f"means {listed(map(repr, inliers)) or 'a normal row'} (--param positive=LABEL)"
         )
 
-    def add(self, batch: Batch) -> None:
+    def add(self, batch: OutputBatch) -> None:
         if batch.scores is None or not np.isin(batch.answers, (_OUTLIER, _INLIER)).all():
             raise Failure("task", "the model answers its first rows as an outlier detector does, but not all rows")
         self._batches.append(batch)

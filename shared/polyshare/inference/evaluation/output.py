@@ -22,15 +22,15 @@ _SCORES = ("probabilities", "logits", "scores")  # the usual names of the scores
 
 
 @dataclass(frozen=True)
-class Batch:
-    """The two outputs of an `Output` for some rows."""
+class OutputBatch:
+    """The two outputs of an `ScoredOutput` for some rows."""
 
     answers: np.ndarray
     scores: np.ndarray | None = None
 
 
 @dataclass(frozen=True)
-class Output:
+class ScoredOutput:
     """The output with a model's answers."""
 
     name: str
@@ -39,7 +39,7 @@ class Output:
     scores: str | None = None  # the output beside a label that says how likely each class is
 
     @classmethod
-    def of(cls, predictor: Predictor, rules: Rules, certificate: Path) -> Output:
+    def of(cls, predictor: Predictor, rules: Rules, certificate: Path) -> ScoredOutput:
         """Raises Failure if the model has no such output."""
         if processing := rules.get("processing"):
             if (name := _PRETRAINED.get(processing["task"])) is None:
@@ -59,14 +59,14 @@ class Output:
         others = [one.name for one in outputs if one.name != name and one.dtype != "string"]
         return cls(name, bool(labels), name in probabilities, _scores_among(others, probabilities))
 
-    def batch(self, outputs: Mapping[str, np.ndarray]) -> Batch:
+    def batch(self, outputs: Mapping[str, np.ndarray]) -> OutputBatch:
         """Raises Failure if the answers are not among the outputs of a run."""
         if self.name not in outputs:
             raise Failure("model", f"the model gives no output {self.name!r} for these inputs: check its translation")
         answers, scores = np.atleast_1d(outputs[self.name]), outputs.get(self.scores or "")
         if scores is None or scores.shape[:1] != answers.shape[:1] or not scores.size:
-            return Batch(answers)
-        return Batch(answers, scores.reshape(len(scores), -1))
+            return OutputBatch(answers)
+        return OutputBatch(answers, scores.reshape(len(scores), -1))
 
 
 def _can_be_label(output: Tensor, known: list[Any]) -> bool:

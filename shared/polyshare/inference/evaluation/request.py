@@ -18,7 +18,7 @@ PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
 
 
 @dataclass(frozen=True)
-class Request:
+class ScoringRequest:
     """With `blind`, the model has no influence on the column of the labels, or on the rows that are scored."""
 
     rules: Rules
@@ -28,7 +28,7 @@ class Request:
     blind: bool
 
     @classmethod
-    def of(cls, document: Mapping[str, Any]) -> Request:
+    def of(cls, document: Mapping[str, Any]) -> ScoringRequest:
         """From the JSON of the options. Raises Failure naming a parameter that is not allowed, or invalid."""
         parameters = {name: _as_typed(value) for name, value in document["parameters"].items()}
         check_parameters(parameters)

@@ -10,8 +10,8 @@ from typing import Any
 import numpy as np
 
 from polyshare.data import intervals, scores
-from polyshare.data.report import Report
-from polyshare.data.scores import Answers, Finds
+from polyshare.data.report import ReadingReport
+from polyshare.data.scores import Finds, LabelledAnswers
 from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure
 
@@ -22,14 +22,14 @@ _MAX_NAME = 200  # characters; the limits keep the result below 1 MiB
 Scores = dict[str, dict[str, float]]  # the parts of each metric
 
 
-def of_targets(targets: Sequence[Answers]) -> Scores:
+def of_targets(targets: Sequence[LabelledAnswers]) -> Scores:
     """The mean over the targets, of each metric that all of them have. Raises Failure."""
     first, *others = each = [_scores(answers) for answers in targets]
     shared = [name for name in first if all(name in one for one in others)]
     return {name: _mean([one[name] for one in each]) for name in shared}
 
 
-def of_group(name: str, targets: Sequence[Answers], rows: np.ndarray) -> dict[str, Any]:
+def of_group(name: str, targets: Sequence[LabelledAnswers], rows: np.ndarray) -> dict[str, Any]:
     """A group has a baseline of its own."""
     own = []
     for answers in targets:
@@ -38,14 +38,16 @@ def of_group(name: str, targets: Sequence[Answers], rows: np.ndarray) -> dict[st
     return _entry(name, len(rows), of_targets(own))
 
 
-def of_each_target(names: Sequence[str], targets: Sequence[Answers], report: Report) -> list[dict[str, Any]]:
+def of_each_target(
+    names: Sequence[str], targets: Sequence[LabelledAnswers], report: ReadingReport
+) -> list[dict[str, Any]]:
     if len(names) > _MAX_TARGETS:
         report.notice(f"only the first {_MAX_TARGETS} targets have scores of their own")
     pairs = list(zip(names, targets, strict=True))[:_MAX_TARGETS]
     return [_entry(name, len(answers.true), _scores(answers)) for name, answers in pairs]
 
 
-def details(comparison: Comparison, report: Report) -> dict[str, Any]:
+def details(comparison: Comparison, report: ReadingReport) -> dict[str, Any]:
     """The fields that only a single target has: its residuals, or its confusion matrix and its classes."""
     answers = comparison.answers
     counts = answers.counts(np.arange(len(comparison.classes)))
@@ -60,7 +62,7 @@ def details(comparison: Comparison, report: Report) -> dict[str, Any]:
     }
 
 
-def _of_each_class(comparison: Comparison, report: Report) -> list[dict[str, Any]]:
+def _of_each_class(comparison: Comparison, report: ReadingReport) -> list[dict[str, Any]]:
     rows = np.bincount(comparison.answers.true)
     kept = sorted(comparison.labels, key=lambda at: (-rows[at], comparison.labels[at]))[:MAX_CLASSES]
     if len(kept) < len(comparison.labels):
@@ -68,14 +70,14 @@ def _of_each_class(comparison: Comparison, report: Report) -> list[dict[str, Any
     return [_entry(comparison.labels[at], int(rows[at]), _of_class(comparison.answers, at)) for at in sorted(kept)]
 
 
-def _of_class(answers: Answers, label: int) -> Scores:
+def _of_class(answers: LabelledAnswers, label: int) -> Scores:
     finds = Finds.of(answers.predicted, answers.true, label)
     trivial = Finds.of(answers.baseline, answers.true, label).metrics()
     values = finds.metrics() | {f"{name}_baseline": value for name, value in trivial.items()}
     return _with_parts(values, intervals.of_finds(finds))
 
 
-def _scores(answers: Answers) -> Scores:
+def _scores(answers: LabelledAnswers) -> Scores:
     values = answers.metrics()
     found = _with_parts(values, intervals.intervals(answers, values))
     if not all(math.isfinite(number) for score in found.values() for number in score.values()):

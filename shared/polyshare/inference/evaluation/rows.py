@@ -17,7 +17,7 @@ Piece = tuple[int, list[Outputs]]  # a number of rows, and the outputs of their 
 
 
 @dataclass(frozen=True)
-class Rows:
+class LabelledRows:
     """The labelled rows of a dataset. `answer` runs the model on them, in the order of the labels."""
 
     labels: list[Labels]  # of each target, for the same rows

@@ -12,14 +12,14 @@ from polyshare.data import layout
 from polyshare.data.files import charsets, formats
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Line, Report, Topic, Unreadable, listed
+from polyshare.data.report import Line, ReadingReport, Topic, Unreadable, listed
 from polyshare.data.table import Table
 from polyshare.data.training import samples
 from polyshare.inference.evaluation import labels
 from polyshare.inference.evaluation.classes import FOLDERS
 from polyshare.inference.evaluation.failure import Failure, reported_as
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.rows import Piece, Rows
+from polyshare.inference.evaluation.rows import LabelledRows, Piece
 from polyshare.inference.files import Given
 from polyshare.inference.network import BATCH_CELLS
 from polyshare.inference.predictor import Predictor
@@ -30,7 +30,9 @@ _FILES = 256  # in one piece
 _EVERY_NAME = Options(missing=("\0",))  # a folder named NA is a class
 
 
-def of_folders(files: Sequence[Source], predictor: Predictor, charset: str | None, report: Report) -> Rows:
+def of_folders(
+    files: Sequence[Source], predictor: Predictor, charset: str | None, report: ReadingReport
+) -> LabelledRows:
     """Images, sounds, texts or arrays, whose labels are the names of their folders. Raises Failure or Unreadable."""
     usable = [one for one in files if _is_intact(one, report)]
     if not usable:
@@ -40,10 +42,12 @@ def of_folders(files: Sequence[Source], predictor: Predictor, charset: str | Non
     names = [unicodedata.normalize("NFC", one.folders[-1]).encode(errors="replace").decode() for one in shuffled]
     found = Labels.read([labels.table_of("the folders", names)], FOLDERS, _EVERY_NAME, report, set(names))
     labelled = [one for one, has_label in zip(shuffled, found.is_present, strict=True) if has_label]
-    return Rows([found], lambda: _answer_files(labelled, predictor, charset, report), [one.name for one in files])
+    return LabelledRows(
+        [found], lambda: _answer_files(labelled, predictor, charset, report), [one.name for one in files]
+    )
 
 
-def of_arrays(files: Sequence[Source], predictor: Predictor, report: Report) -> Rows:
+def of_arrays(files: Sequence[Source], predictor: Predictor, report: ReadingReport) -> LabelledRows:
     """The rows of .npz files. Raises Failure or Unreadable."""
     arrays = [_x_and_y(source)[1] for source in files]
     if len({y.shape[1] for y in arrays}) > 1:
@@ -59,7 +63,7 @@ def of_arrays(files: Sequence[Source], predictor: Predictor, report: Report) -> 
         for source, is_present in zip(files, masks, strict=True):
             yield from _answer_array(source, _x_and_y(source)[0][is_present], predictor, report)
 
-    return Rows(found, answer, [one.name for one in files])
+    return LabelledRows(found, answer, [one.name for one in files])
 
 
 def _target_names(count: int, predictor: Predictor) -> list[str]:
@@ -69,7 +73,7 @@ def _target_names(count: int, predictor: Predictor) -> list[str]:
     return ["y"] if count == 1 else [f"y_{at}" for at in range(count)]
 
 
-def _is_intact(source: Source, report: Report) -> bool:
+def _is_intact(source: Source, report: ReadingReport) -> bool:
     """As in a training, a damaged image is left out with a warning."""
     if source.suffix not in SUFFIXES["image"]:
         return True
@@ -84,7 +88,7 @@ def _is_intact(source: Source, report: Report) -> bool:
 
 
 def _answer_files(
-    files: Sequence[Source], predictor: Predictor, charset: str | None, report: Report
+    files: Sequence[Source], predictor: Predictor, charset: str | None, report: ReadingReport
 ) -> Iterator[Piece]:
     for start in range(0, len(files), _FILES):
         some = files[start : start + _FILES]
@@ -98,7 +102,7 @@ def _answer_files(
         yield len(some), [batch.outputs for batch in batches]
 
 
-def _texts(files: Sequence[Source], start: int, charset: str | None, report: Report) -> Table:
+def _texts(files: Sequence[Source], start: int, charset: str | None, report: ReadingReport) -> Table:
     """Files of one text each, as a table whose rows are numbered after `start`."""
     with reported_as("data"):
         contents = [charsets.utf8(one.name, one.read(), charset, report, partial=False) for one in files]
@@ -106,7 +110,7 @@ def _texts(files: Sequence[Source], start: int, charset: str | None, report: Rep
     return Table("the texts", {"text": cells}, start + 1 + np.arange(len(files)))
 
 
-def _stacked(files: Sequence[Source], report: Report) -> np.ndarray:
+def _stacked(files: Sequence[Source], report: ReadingReport) -> np.ndarray:
     """Files of one sample each, as the rows of one array."""
     with reported_as("data"):
         rows = [x for _, x, _ in samples.read(files, Options(), report)]
@@ -131,7 +135,7 @@ def _x_and_y(source: Source) -> tuple[np.ndarray, np.ndarray]:
     return x, y.reshape(len(x), -1).astype(np.float64 if y.dtype.kind in "fiu" else str)
 
 
-def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: Report) -> Iterator[Piece]:
+def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: ReadingReport) -> Iterator[Piece]:
     if not len(x):
         return
     if x.ndim == 1:

@@ -16,20 +16,22 @@ from polyshare.data.files import parts, sources
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.rules import ReadingRules
 from polyshare.data.table import Table
 from polyshare.data.training import keys
 from polyshare.inference.evaluation import dataset
-from polyshare.inference.evaluation.request import Request
-from polyshare.inference.evaluation.rows import Rows
+from polyshare.inference.evaluation.request import ScoringRequest
+from polyshare.inference.evaluation.rows import LabelledRows
 
 _SECONDS = 24 * 3600  # in a day
 _BITS = 12  # of a fraction, which are between three and four digits
 _MIXER = np.uint64(0x9E3779B97F4A7C15)  # odd, with evenly spread bits
 
 
-def count(rows: Rows, data: Path, datasets: Sequence[Path], inputs: Sequence[str], request: Request) -> int:
+def count(
+    rows: LabelledRows, data: Path, datasets: Sequence[Path], inputs: Sequence[str], request: ScoringRequest
+) -> int:
     """`data` is the folder of the `rows`, and `inputs` are the columns that the model takes by name."""
     reading = request.rules.get("reading") or {}
     trained = [source for folder in datasets for source in _training_files(folder, reading)]
@@ -64,7 +66,7 @@ def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:
     options = Options.of(reading.get("parameters", {}))
     with suppress(Unreadable):  # the parameter can concern another dataset of this model
         files = layout.chosen(files, options)
-    tables = layout.tables(files, Report(), stated=bool(options.files), revision=reading.get("layout", 1))
+    tables = layout.tables(files, ReadingReport(), stated=bool(options.files), revision=reading.get("layout", 1))
     samples = [one for one in files if not _is_table(one) and layout.split_of(one) in (None, "train")]
     return list(dict.fromkeys([*tables.get("train", []), *samples]))
 
@@ -91,7 +93,7 @@ def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> n
     """A number for each row, which is the same in every format. A file that can't be read has no further rows."""
     found = [np.zeros(0, np.uint64)]
     with suppress(Unreadable):
-        for part in parts.read(source, options, Report(), Expected(names=columns)):
+        for part in parts.read(source, options, ReadingReport(), Expected(names=columns)):
             combined = np.zeros(len(part), np.uint64)
             for name in _compared_columns(part, columns):
                 combined = (combined ^ combined >> np.uint64(32) ^ _cells(part, name, options)) * _MIXER

@@ -9,15 +9,15 @@ import numpy as np
 
 from polyshare.data.options import Options
 from polyshare.data.previous import previous_rows
-from polyshare.data.report import Report, Unreadable
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table
 from polyshare.data.training import keys
 from polyshare.data.training.series import group_columns
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.request import ScoringRequest
 
 
 @dataclass(frozen=True)
-class Series:
+class SeriesColumns:
     """The columns of the time and of the group, from the request or else from the training."""
 
     time: str | None
@@ -26,7 +26,7 @@ class Series:
     stated: tuple[str, ...]  # the columns that the request names, and that the data must therefore have
 
     @classmethod
-    def of(cls, request: Request) -> Series:
+    def of(cls, request: ScoringRequest) -> SeriesColumns:
         recorded = request.rules.get("series") or {}
         time, group = request.parameters.get("time"), request.parameters.get("group")
         stated = tuple(name for name in (time, group) if name)
@@ -38,7 +38,7 @@ class Series:
         return [name for name in (self.time, *self.group) if name]
 
     def previous_rows(
-        self, columns: Mapping[str, Sequence[Table]], is_scored: np.ndarray, options: Options, report: Report
+        self, columns: Mapping[str, Sequence[Table]], is_scored: np.ndarray, options: Options, report: ReadingReport
     ) -> np.ndarray | None:
         """The scored row before each scored row. `columns` has the tables of each column that all files have.
 

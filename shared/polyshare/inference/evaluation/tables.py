@@ -16,17 +16,17 @@ from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, as_typed, listed
+from polyshare.data.report import ReadingReport, Unreadable, as_typed, listed
 from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import codes, target_column
 from polyshare.inference.evaluation import labels
 from polyshare.inference.evaluation.failure import Failure, reported_as
-from polyshare.inference.evaluation.features import Features
+from polyshare.inference.evaluation.features import FeatureReader
 from polyshare.inference.evaluation.inheritance import Inheritance
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.request import Request, items_of
-from polyshare.inference.evaluation.rows import SPLITS, Piece, Rows
-from polyshare.inference.evaluation.series import Series
+from polyshare.inference.evaluation.request import ScoringRequest, items_of
+from polyshare.inference.evaluation.rows import SPLITS, LabelledRows, Piece
+from polyshare.inference.evaluation.series import SeriesColumns
 from polyshare.inference.predictor import Predictor
 
 _KEPT_BYTES = 256 * 1024**2  # of cells that stay in memory for the second pass; further files are read again
@@ -42,16 +42,16 @@ class _File:
     parts: list[Table] | None  # if there is room for them
 
 
-class Tables:
+class EvaluationTables:
     """Reads the tables of a dataset for one model. All methods raise Failure or Unreadable."""
 
-    def __init__(self, predictor: Predictor, request: Request, report: Report) -> None:
+    def __init__(self, predictor: Predictor, request: ScoringRequest, report: ReadingReport) -> None:
         self._predictor, self._request, self._report = predictor, request, report
-        self._model = predictor.reader(Report(), request.reading)
+        self._model = predictor.reader(ReadingReport(), request.reading)
         self._inheritance = Inheritance(self._model.options, request, report)
         self._options = self._inheritance.options
-        self._features = Features(predictor, self._model, request)
-        self._series = Series.of(request)
+        self._features = FeatureReader(predictor, self._model, request)
+        self._series = SeriesColumns.of(request)
         self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
@@ -65,7 +65,7 @@ class Tables:
         self._unlabelled: list[Table] = []
         self._bytes_read = 0
 
-    def read(self, splits: layout.Splits, everything: Sequence[Source]) -> Rows:
+    def read(self, splits: layout.Splits, everything: Sequence[Source]) -> LabelledRows:
         """The rows of the first of SPLITS that has labels."""
         if not self._targets:
             self._targets = [self._guess(splits, everything)]
@@ -79,7 +79,7 @@ class Tables:
         is_scored = found[0].is_present
         shared = [name for name in self._series.columns if all(name in file.columns for file in files)]
         series = {name: [file.columns[name].renamed([name]) for file in files] for name in shared}
-        return Rows(
+        return LabelledRows(
             found,
             lambda: self._answer(files, is_scored),
             [file.source.name for file in files],
@@ -123,18 +123,18 @@ class Tables:
             return Expected()
         return Expected(names=[name for name in self._targets if name and not name.isdecimal()])
 
-    def _parts(self, source: Source, options: Options, report: Report) -> Iterator[Table]:
+    def _parts(self, source: Source, options: Options, report: ReadingReport) -> Iterator[Table]:
         return parts.read(source, options, report, self._expected)
 
     def _first_part(self, source: Source, options: Options) -> Table:
-        return next(self._parts(source, options, Report()))
+        return next(self._parts(source, options, ReadingReport()))
 
     def _fits_training(self, part: Table) -> bool:
         """Whether a table has the labels, and a header only if the training data had one."""
         if part.has_header != self._model.had_header:
             return False
         try:
-            if self._located(part, Report())[1] is None:
+            if self._located(part, ReadingReport())[1] is None:
                 return False
             if not part.has_header:  # header=false makes a header the first row
                 self._model.of_table(self._inputs(part.head(1)))
@@ -178,7 +178,7 @@ class Tables:
 
     def _first_pass(self, source: Source, *, is_required: bool) -> _File | None:
         """The labels, the groups and the times of a file; None if it has no labels."""
-        notes = Report()  # kept only if the file is used
+        notes = ReadingReport()  # kept only if the file is used
         pieces: list[dict[str, Table]] = []
         kept: list[Table] = []
         options = self._inheritance.options_of_file(source.name, partial(self._first_part, source), self._fits_training)
@@ -220,7 +220,7 @@ class Tables:
             found[by] = table.need(by, ". Choose one of them for --by")
         return found
 
-    def _located(self, table: Table, report: Report) -> tuple[Table, str | None]:
+    def _located(self, table: Table, report: ReadingReport) -> tuple[Table, str | None]:
         """The table, with names if it has none and they are known, and the column of its first target."""
         target = self._targets[0]
         if table.has_header and (name := table.find(target)):
@@ -253,7 +253,7 @@ class Tables:
         parameters = inherited | self._request.of_predictor
         start = 0
         for file in files:
-            for part in file.parts or self._parts(file.source, file.options, Report()):
+            for part in file.parts or self._parts(file.source, file.options, ReadingReport()):
                 unlabelled = np.flatnonzero(~is_present[start : start + len(part)])
                 start += len(part)
                 if len(unlabelled) == len(part):
@@ -264,12 +264,12 @@ class Tables:
                 yield len(features), [batch.outputs for batch in batches]
 
     def _inputs(self, part: Table) -> Table:
-        table, label = self._located(part, Report())
+        table, label = self._located(part, ReadingReport())
         labelled, keys = self._label_columns(table, label), self._key_columns(table)
         return self._features.of(table, labelled.values(), list(keys.values()))
 
 
-def _by_position(table: Table, names: Sequence[str], target: str, report: Report) -> Table:
+def _by_position(table: Table, names: Sequence[str], target: str, report: ReadingReport) -> Table:
     """The table with these names as its header, if they include the target and positions decide; else itself."""
     if key(target) in map(key, names):
         with suppress(Unreadable):  # it has another width

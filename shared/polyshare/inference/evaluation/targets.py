@@ -8,18 +8,18 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from polyshare.data.names import key
-from polyshare.data.report import Report, counted, listed
+from polyshare.data.report import ReadingReport, counted, listed
 from polyshare.inference.evaluation import outliers
 from polyshare.inference.evaluation.comparison import Collector, Comparison
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.output import SUPPORTED, Batch, Output
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.output import SUPPORTED, OutputBatch, ScoredOutput
+from polyshare.inference.evaluation.request import ScoringRequest
 from polyshare.inference.evaluation.task import Task
 
 
 def collectors(
-    output: Output, first: Batch, labels: Sequence[Labels], request: Request, report: Report
+    output: ScoredOutput, first: OutputBatch, labels: Sequence[Labels], request: ScoringRequest, report: ReadingReport
 ) -> list[Collector]:
     """One for each column of labels. `first` shows the sizes of the outputs. Raises Failure."""
     known = list(request.rules.get("classes") or [])
@@ -48,14 +48,14 @@ class _OfTarget:
     at: int
     width: int
 
-    def add(self, batch: Batch) -> None:
+    def add(self, batch: OutputBatch) -> None:
         self.task.add(_part(batch, self.at, self.width))
 
     def compare(self) -> Comparison:
         return self.task.compare()
 
 
-def _places(names: Sequence[str], known: Sequence[str], width: int, output: str, report: Report) -> list[int]:
+def _places(names: Sequence[str], known: Sequence[str], width: int, output: str, report: ReadingReport) -> list[int]:
     """The position in the output of each target: by the names that the model knows, or else in their order."""
     expected = known or names
     if width != len(expected):
@@ -76,17 +76,17 @@ def _places(names: Sequence[str], known: Sequence[str], width: int, output: str,
     return list(range(width))
 
 
-def _part(batch: Batch, at: int, width: int) -> Batch:
+def _part(batch: OutputBatch, at: int, width: int) -> OutputBatch:
     """The outputs for one target. Scores are used if each target has one."""
     answers = batch.answers.reshape(len(batch.answers), -1)
     if answers.shape[1] != width:
         raise Failure("task", f"the size of the model's output varies; {SUPPORTED}")
     if batch.scores is None or batch.scores.shape[1] != width:
-        return Batch(answers[:, at])
-    return Batch(answers[:, at], batch.scores[:, [at]])
+        return OutputBatch(answers[:, at])
+    return OutputBatch(answers[:, at], batch.scores[:, [at]])
 
 
-def _classes_of(part: Batch) -> list[Any]:
+def _classes_of(part: OutputBatch) -> list[Any]:
     """A target with a single score is a yes or a no. The classes of other targets are known only from the answers."""
     if part.answers.dtype.kind == "b":
         return [False, True]

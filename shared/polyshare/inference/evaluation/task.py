@@ -7,15 +7,15 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data.report import Report
+from polyshare.data.report import ReadingReport
 from polyshare.data.scores import MAX_CLASS_SCORES, ClassScores
 from polyshare.inference.evaluation import classes, comparison
 from polyshare.inference.evaluation.classes import Classes
 from polyshare.inference.evaluation.comparison import Comparison
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
-from polyshare.inference.evaluation.output import SUPPORTED, Batch, Output
-from polyshare.inference.evaluation.request import Request
+from polyshare.inference.evaluation.output import SUPPORTED, OutputBatch, ScoredOutput
+from polyshare.inference.evaluation.request import ScoringRequest
 
 _QUANTITIES = "prediction"  # the output of the translation of a regressor
 _SEVERAL = "If the model has several targets, name their columns in its order with --param target=A,B"
@@ -29,7 +29,13 @@ class Task:
     """
 
     def __init__(
-        self, output: Output, first: Batch, known: list[Any], labels: Labels, request: Request, report: Report
+        self,
+        output: ScoredOutput,
+        first: OutputBatch,
+        known: list[Any],
+        labels: Labels,
+        request: ScoringRequest,
+        report: ReadingReport,
     ) -> None:
         self._output, self._labels, self._request, self._report = output, labels, request, report
         self._shape = first.answers.shape[1:]
@@ -48,11 +54,11 @@ class Task:
             self._classes = Classes.named(known) if len(known) == count else Classes.numbered(count)
         # Labels that don't fit are refused now, and not after a long run.
         if not self.classifies:
-            labels.quantities(Report())
+            labels.quantities(ReadingReport())
         elif self._classes:
-            classes.match(labels, self._classes, Report())
+            classes.match(labels, self._classes, ReadingReport())
 
-    def add(self, batch: Batch) -> None:
+    def add(self, batch: OutputBatch) -> None:
         if batch.answers.shape[1:] != self._shape:
             raise Failure("task", f"the size of the output {self._output.name!r} varies; {SUPPORTED}")
         rows = batch.answers.reshape(len(batch.answers), -1)

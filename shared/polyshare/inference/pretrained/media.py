@@ -12,7 +12,7 @@ import numpy as np
 from polyshare.data import layout
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Topic, Unreadable, listed
+from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
 from polyshare.data.table import Table, texts
 from polyshare.inference.pretrained import synthetic, text_tables
 from polyshare.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
@@ -49,7 +49,7 @@ class Sample:
 def stream(
     files: Sequence[Source],
     model: Preprocessor,
-    report: Report,
+    report: ReadingReport,
     parameters: Mapping[str, str],
     most: int | None = None,
     *,
@@ -74,7 +74,9 @@ def stream(
             yield from _texts(table, columns, model, report, has_siblings=len(tables) > 1)
 
 
-def of_table(table: Table, model: Preprocessor, report: Report, parameters: Mapping[str, str]) -> Iterator[Sample]:
+def of_table(
+    table: Table, model: Preprocessor, report: ReadingReport, parameters: Mapping[str, str]
+) -> Iterator[Sample]:
     """The texts in a table. Raises Unreadable."""
     _options(parameters)  # refuses unknown ones
     if "text" not in model.about["takes"]:
@@ -92,7 +94,7 @@ def row_of(sample: Sample, model: Preprocessor, inputs: Sequence[dict[str, objec
         raise Unreadable(str(error)) from error
 
 
-def _images_and_sounds(files: Sequence[Source], model: Preprocessor, report: Report) -> list[Sample]:
+def _images_and_sounds(files: Sequence[Source], model: Preprocessor, report: ReadingReport) -> list[Sample]:
     return [
         Sample(kind, one.name, partial(read, one, model, report))
         for kind, read in (("image", _image), ("sound", _sound))
@@ -101,7 +103,7 @@ def _images_and_sounds(files: Sequence[Source], model: Preprocessor, report: Rep
     ]
 
 
-def _tables(files: Sequence[Source], report: Report, *, stated: bool) -> list[Source]:
+def _tables(files: Sequence[Source], report: ReadingReport, *, stated: bool) -> list[Source]:
     """The files that contain tables, in their original order."""
     others = [one for one in files if not any(one.suffix in known for known in SUFFIXES.values())]
     splits = layout.tables(others, report, stated=stated)
@@ -118,7 +120,7 @@ def _usage(model: Preprocessor) -> str:
 
 
 def _texts(
-    table: Table, columns: list[str], model: Preprocessor, report: Report, *, has_siblings: bool
+    table: Table, columns: list[str], model: Preprocessor, report: ReadingReport, *, has_siblings: bool
 ) -> Iterator[Sample]:
     rows = zip(*(texts(table.columns[table.need(name)]).to_pylist() for name in columns), strict=True)
     for at, cells in enumerate(rows):
@@ -126,7 +128,7 @@ def _texts(
         yield Sample("text", table.file, read, cells, table, at, has_siblings)
 
 
-def _text(name: str, cells: Sequence[str], model: Preprocessor, report: Report) -> Row:
+def _text(name: str, cells: Sequence[str], model: Preprocessor, report: ReadingReport) -> Row:
     row, longest = model.text(cells, truncation=False, max_length=None), model.about["max_length"]
     count = len(row["input_ids"])
     if not count:
@@ -141,7 +143,7 @@ def _text(name: str, cells: Sequence[str], model: Preprocessor, report: Report) 
     return row
 
 
-def _image(source: Source, model: Preprocessor, _report: Report) -> Row:
+def _image(source: Source, model: Preprocessor, _report: ReadingReport) -> Row:
     from PIL import Image  # late: only the models of images need Pillow
 
     from polyshare.data.files import images
@@ -149,7 +151,7 @@ def _image(source: Source, model: Preprocessor, _report: Report) -> Row:
     return model.image(Image.fromarray(images.read(source, None).transpose(1, 2, 0)))
 
 
-def _sound(source: Source, model: Preprocessor, report: Report) -> Row:
+def _sound(source: Source, model: Preprocessor, report: ReadingReport) -> Row:
     import soundfile
     import soxr
 

@@ -12,7 +12,7 @@ import numpy as np
 
 from polyshare.data import layout
 from polyshare.data.files.sources import Source
-from polyshare.data.report import Refused, Report
+from polyshare.data.report import ReadingReport, Refused
 from polyshare.data.rules import ProcessingRules, Rules
 from polyshare.inference.answers import Batch
 from polyshare.inference.files import Given, require
@@ -62,7 +62,9 @@ class Pretrained:
         files = [file for one in given for file in one.files]
         return bool(files) and all(map(has_tensors, files))
 
-    def answer(self, samples: Iterable[media.Sample], report: Report, *, by_token: bool = False) -> Iterator[Batch]:
+    def answer(
+        self, samples: Iterable[media.Sample], report: ReadingReport, *, by_token: bool = False
+    ) -> Iterator[Batch]:
         """Answer the samples. `by_token` keeps the outputs for each token too."""
         self._check_packages()
         size = _TEXTS if self.takes == ["text"] else _FILES

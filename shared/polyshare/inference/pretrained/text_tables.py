@@ -19,7 +19,7 @@ from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.names import key
 from polyshare.data.options import Options
-from polyshare.data.report import Report, Unreadable, listed
+from polyshare.data.report import ReadingReport, Unreadable, listed
 from polyshare.data.table import Table, as_text, texts
 
 _PAIRS = (
@@ -37,7 +37,9 @@ _BYTES_PER_WORD = 50  # some scripts have no spaces, so bytes count too
 _SHORT_TEXT = 3  # words; such a column probably has labels
 
 
-def read(source: Source, options: Options, report: Report, stated: str | None, most: int | None) -> Iterator[Table]:
+def read(
+    source: Source, options: Options, report: ReadingReport, stated: str | None, most: int | None
+) -> Iterator[Table]:
     """The table in a file, in parts; `stated` are the columns that the user named. Raises Unreadable."""
     known, expected = _known_names(stated), Expected()
     if not (options.separator or _OTHER_FORMAT.match(next(source.chunks(), b"")[:100])):
@@ -67,7 +69,7 @@ def read(source: Source, options: Options, report: Report, stated: str | None, m
     return itertools.chain([first], tables)
 
 
-def columns(table: Table, stated: str | None, task: str, report: Report) -> list[str]:
+def columns(table: Table, stated: str | None, task: str, report: ReadingReport) -> list[str]:
     """The column with the texts, or the two with pairs."""
     counts = _column_counts(task)
     if stated:
@@ -167,7 +169,9 @@ def _usual_columns(table: Table, sizes: dict[str, float], counts: tuple[int, ...
     return []
 
 
-def _tables(source: Source, options: Options, report: Report, expected: Expected, most: int | None) -> Iterator[Table]:
+def _tables(
+    source: Source, options: Options, report: ReadingReport, expected: Expected, most: int | None
+) -> Iterator[Table]:
     if most is None:
         return parts.read(source, options, report, expected)
     return iter([formats.read(source, options, report, expected, most=most)])

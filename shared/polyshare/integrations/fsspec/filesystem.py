@@ -14,7 +14,7 @@ from polyshare.api import AssetDocument
 from polyshare.client import Client
 from polyshare.client.files.reader import File
 from polyshare.domain.assets import split_path
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 
 
 class FileSystem(AbstractFileSystem):  # type: ignore[misc]
@@ -65,7 +65,7 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
 class _Files:
     """The files of an asset by path, and the names in each folder."""
 
-    def __init__(self, document: AssetDocument, listing: Iterable[Listed]) -> None:
+    def __init__(self, document: AssetDocument, listing: Iterable[ListedFile]) -> None:
         self.document = document
         self.files = {file.path: file for file in listing}
         self.folders: dict[str, dict[str, None]] = {"": {}}

@@ -12,7 +12,7 @@ from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.integrations.huggingface.operations import repositories
 from polyshare.integrations.huggingface.protocol import as_header
 from polyshare.web.function import ApiFunction
-from polyshare.web.function.routing import Found
+from polyshare.web.function.routing import MatchedPath
 from polyshare.web.problems import problem
 from polyshare.web.query import Query, read_query
 from polyshare.web.request import json_or_form_body
@@ -54,7 +54,7 @@ _CODES = {
 class HubFunction(ApiFunction):
     """A function for the clients of the Hugging Face Hub."""
 
-    def find(self, path: str, method: str = "") -> Found:
+    def find(self, path: str, method: str = "") -> MatchedPath:
         for pattern, advice in _UNSUPPORTED.items():
             if re.fullmatch(pattern, path):
                 raise Invalid(f"polyshare does not support this call: {advice}")

@@ -25,7 +25,15 @@ from polyshare.domain.job import Job
 from polyshare.domain.saved import INTERRUPTED
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
-from polyshare.jobs.argo.follow import Disrupted, NeverStarted, Outcome, end_lost_run, follow, keep_log, with_last_lines
+from polyshare.jobs.argo.follow import (
+    Disrupted,
+    NeverStarted,
+    PodOutcome,
+    end_lost_run,
+    follow,
+    keep_log,
+    with_last_lines,
+)
 from polyshare.jobs.argo.kubernetes import JOBS, KubernetesApi
 from polyshare.jobs.argo.placement import find_node, size_claim
 from polyshare.jobs.argo.pod import Cluster, Volume, dumps, in_queue, manifest
@@ -56,7 +64,7 @@ def main() -> None:
         "place": Step.place,
         "fetch": Step.fetch,
         "follow": lambda step: step.follow(Limits.from_json(arguments.limits)),
-        "publish": lambda step: step.publish(Outcome.from_json(arguments.outcome)),
+        "publish": lambda step: step.publish(PodOutcome.from_json(arguments.outcome)),
         "perform": Step.perform,
     }
     try:
@@ -133,11 +141,11 @@ class Step:
             except Disrupted as error:
                 reporter.stage(INTERRUPTED)
                 end_lost_run(self._api(), self._run, 2 * GRACE_SECONDS)
-                outcome = Outcome(Finished("failed", error.message, None, 0, 0, 0), is_lost=True)
+                outcome = PodOutcome(Finished("failed", error.message, None, 0, 0, 0), is_lost=True)
         (self._out / "outcome.json").write_text(dumps(outcome.to_json()))
         return not reporter.fenced.is_set()
 
-    def _follow(self, limits: Limits, reporter: Reporter) -> Outcome:
+    def _follow(self, limits: Limits, reporter: Reporter) -> PodOutcome:
         outcome = follow(
             self._api(),
             self._run,
@@ -154,7 +162,7 @@ class Step:
             return outcome
         return replace(outcome, finished=replace(outcome.finished, status="cancelled", reason="it was cancelled"))
 
-    def publish(self, outcome: Outcome) -> bool:
+    def publish(self, outcome: PodOutcome) -> bool:
         """Upload the run's results and report its outcome. Raises Disrupted after the checkpoints of a lost run."""
         state = json.loads((self._root / "state.json").read_bytes())
         place = self._place()

@@ -18,7 +18,7 @@ from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Ob
 from polyshare.jobs.argo.pod import OFFLINE, RUN
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log, never
-from polyshare.sandbox.supervision.log import Log
+from polyshare.sandbox.supervision.log import JobLog
 from polyshare.waiting import polls
 
 _POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's duration
@@ -42,7 +42,7 @@ class NeverStarted(Disrupted):
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class PodOutcome:
     """The result of a run, its machine, and the pod that has its log."""
 
     finished: Finished
@@ -54,7 +54,7 @@ class Outcome:
         return {"finished": asdict(self.finished), "pod": self.pod, "machine": dict(self.machine), "lost": self.is_lost}
 
     @classmethod
-    def from_json(cls, document: Mapping[str, Any]) -> Outcome:
+    def from_json(cls, document: Mapping[str, Any]) -> PodOutcome:
         return cls(Finished(**document["finished"]), document["pod"], document["machine"], document.get("lost", False))
 
 
@@ -80,7 +80,7 @@ def follow(
     is_bound: bool = True,
     images: str = "",
     stopping: Callable[[], bool] = never,
-) -> Outcome:
+) -> PodOutcome:
     """Wait until Job `name` has ended. Raises Disrupted if it must run again.
 
     When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, it is deleted.
@@ -105,7 +105,7 @@ def follow(
                 raise
         time.sleep(min(_SLOWEST_POLL, _POLL + watch.seconds() / 60))
     api.delete(JOBS, name)
-    return Outcome(Finished("cancelled", "it was cancelled", None, 0, 0, 0))
+    return PodOutcome(Finished("cancelled", "it was cancelled", None, 0, 0, 0))
 
 
 @dataclass(slots=True)
@@ -130,7 +130,7 @@ class _Watch:
         """The time since the watch began, or since the Job left the cluster's queue."""
         return time.monotonic() - self.since
 
-    def poll(self) -> Outcome | None:
+    def poll(self) -> PodOutcome | None:
         """Look at the run once, and report its state. Returns its outcome if it has ended."""
         job, pod = self.api.get(JOBS, self.name), pod_of(self.api, self.name)
         self._check_exists(job)
@@ -156,7 +156,7 @@ class _Watch:
         elif self.seconds() > _CREATION:
             raise Disrupted(f"the Job {self.name} was not created: see step `run` of its workflow")
 
-    def _poll_unfinished(self, pod: Object | None) -> Outcome | None:
+    def _poll_unfinished(self, pod: Object | None) -> PodOutcome | None:
         if pod is not None and _state(pod, RUN).get("running"):
             self.has_run = True
         self.on_stage("running" if self.has_run else "waiting")
@@ -166,7 +166,7 @@ class _Watch:
             _supervise(self.api, pod, self.limits, self.on_log, is_stopping=self.stopping())
         return None
 
-    def _await_start(self, pod: Object | None, problem: _Problem) -> Outcome | None:
+    def _await_start(self, pod: Object | None, problem: _Problem) -> PodOutcome | None:
         """Report why the run can't start. Returns a failure if waiting longer is useless."""
         self.on_wait(problem.text)
         if not _is_hopeless(self.api, pod, problem, self.seconds(), self.patience):
@@ -192,7 +192,7 @@ def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> str:
     Two, because stdout and stderr arrive by separate pipes: the line that matters may be the last but one.
     """
     path.parent.mkdir(exist_ok=True)
-    with Log(path, limits.log_bytes) as log:
+    with JobLog(path, limits.log_bytes) as log:
         if pod:
             for chunk in api.log(pod, RUN):
                 log.add(chunk)
@@ -233,16 +233,16 @@ def _is_hopeless(api: KubernetesApi, pod: Object | None, problem: _Problem, wait
     return waited > patience
 
 
-def _give_up(api: KubernetesApi, job: str, problem: str, limits: Limits) -> Outcome:
+def _give_up(api: KubernetesApi, job: str, problem: str, limits: Limits) -> PodOutcome:
     api.delete(JOBS, job)
     if "Insufficient memory" in problem:
         problem += f" Try a --memory below {limits.memory_bytes // 1024**2}M."
     if "Insufficient cpu" in problem and limits.cpus > 1:
         problem += f" Try --cpus below {limits.cpus}."
-    return Outcome(Finished("failed", f"it could not be started: {problem}", None, 0, 0, 0))
+    return PodOutcome(Finished("failed", f"it could not be started: {problem}", None, 0, 0, 0))
 
 
-def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits: Limits) -> Outcome | None:
+def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits: Limits) -> PodOutcome | None:
     """The outcome of a run; None before its end."""
     over = next((c for c in _conditions(job) if c["type"] in ("Complete", "Failed") and c["status"] == "True"), None)
     if pod is None:
@@ -259,7 +259,7 @@ def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits:
     return _outcome_of_pod(api, pod, limits)
 
 
-def _outcome_of_pod(api: KubernetesApi, pod: Object, limits: Limits) -> Outcome:
+def _outcome_of_pod(api: KubernetesApi, pod: Object, limits: Limits) -> PodOutcome:
     """The outcome of a pod that has ended."""
     name = pod["metadata"]["name"]
     first = _first_container(api, pod)
@@ -276,7 +276,7 @@ def _outcome_of_pod(api: KubernetesApi, pod: Object, limits: Limits) -> Outcome:
         code = None
     else:
         verdict = _failure(pod, ended, limits)
-    return Outcome(Finished(*verdict, code, seconds, 0.0, 0), name, machine)
+    return PodOutcome(Finished(*verdict, code, seconds, 0.0, 0), name, machine)
 
 
 def _failure(pod: Object, ended: Object, limits: Limits) -> tuple[Status, str]:

@@ -23,13 +23,13 @@ from typing import TYPE_CHECKING
 import httpx
 
 from polyshare.errors import Conflict, Unavailable
-from polyshare.jobs.local.schedule import Grant, Schedule
-from polyshare.jobs.local.spool import Entry, make_spool, read_entries
+from polyshare.jobs.local.schedule import Allocation, Schedule
+from polyshare.jobs.local.spool import SpooledJob, make_spool, read_entries
 from polyshare.jobs.sizing import Capacity
 from polyshare.jobs.steps import Place, give_up, perform
 from polyshare.sandbox import cuda, environment, machine
 from polyshare.sandbox.choose import choose
-from polyshare.sandbox.gpus import Card, cards, gpus
+from polyshare.sandbox.gpus import GraphicsCard, cards, gpus
 from polyshare.sandbox.isolation import container
 from polyshare.sandbox.run import Sandbox
 from polyshare.sandbox.supervision import scratch
@@ -71,7 +71,7 @@ class Daemon:
         cache: Path,
         slots: int | None = None,
         gpus: tuple[Path, ...] = (),
-        cards: Sequence[Card] = (),
+        cards: Sequence[GraphicsCard] = (),
     ) -> None:
         """`gpus` are the device files that jobs can use; `cards` describe those of NVIDIA."""
         self._spool, self._cache, self._gpus, self._cards = spool, cache, gpus, cards
@@ -80,7 +80,7 @@ class Daemon:
         self._changed = self._next_reading = 0.0  # the spool's time of modification; a monotonic time
         self._owner = hashlib.sha256(str(spool.resolve()).encode()).hexdigest()[:16]
         self._ending = False
-        self._entries: dict[str, Entry] = {}  # by file name
+        self._entries: dict[str, SpooledJob] = {}  # by file name
         self._running: dict[str, ForkProcess] = {}  # by spool name
         self._tries: dict[str, _Tries] = {}  # by spool name
         self._orphaned: dict[Path, float] = {}  # folders of checkpoints without a job, and since when
@@ -154,7 +154,7 @@ class Daemon:
     def _running_jobs(self) -> set[str]:
         return {name.partition(".")[0] for name in self._running}
 
-    def _waiting(self) -> list[Entry]:
+    def _waiting(self) -> list[SpooledJob]:
         entries = list(read_entries(self._spool, known=self._entries))
         self._entries = {entry.path.name: entry for entry in entries}
         newest: dict[str, int] = {}
@@ -169,7 +169,7 @@ class Daemon:
                 waiting.append(entry)
         return waiting
 
-    def _start(self, grant: Grant, client: httpx.Client) -> None:
+    def _start(self, grant: Allocation, client: httpx.Client) -> None:
         name = grant.entry.name
         (self._spool / "running" / name).touch()
         self._running[name] = _FORK.Process(target=self._work, args=(grant, client, os.getpid()), name=name)
@@ -212,7 +212,7 @@ class Daemon:
             container.remove_leftovers(sandbox.owner)
         return sandbox
 
-    def _work(self, grant: Grant, client: httpx.Client, parent: int) -> None:
+    def _work(self, grant: Allocation, client: httpx.Client, parent: int) -> None:
         """Run a job in its own process. For a retry, write the reason to the file in `running`."""
         die_with(parent)
         entry, name = grant.entry, grant.entry.name
@@ -260,7 +260,7 @@ class Daemon:
             except Unavailable:
                 _log.exception("job %s", name)
 
-    def _lack_of_gpus(self, entry: Entry) -> str:
+    def _lack_of_gpus(self, entry: SpooledJob) -> str:
         """The reason why a training can never get its GPUs on this machine."""
         usable = self._schedule.usable_gpus(entry)
         needs = f"the training needs {entry.gpus} GPU{'s' * (entry.gpus > 1)}"

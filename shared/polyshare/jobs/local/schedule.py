@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.domain.assets import Action
-from polyshare.jobs.local.spool import Entry
+from polyshare.jobs.local.spool import SpooledJob
 from polyshare.jobs.steps import TRANSLATION_RUNS
 
 _INGESTS = 2  # at a time
@@ -17,10 +17,10 @@ _PATIENCE = 30.0  # seconds that an organisation without a running job waits for
 
 
 @dataclass(frozen=True, slots=True)
-class Grant:
+class Allocation:
     """A job with the cores and GPUs that it has for itself."""
 
-    entry: Entry
+    entry: SpooledJob
     cores: frozenset[int]
     spare_cores: tuple[int, ...]  # unused when it started
     gpus: tuple[Path, ...]
@@ -47,9 +47,9 @@ class Schedule:
         self._cores, self._gpus, self._old_gpus = sorted(cores), gpus, old_gpus
         self._slots = slots or max(2, len(self._cores) - 1)
         self._turns: dict[str, int] = {}  # organisation → number of its last start
-        self._running: dict[str, Grant] = {}  # by spool name
+        self._running: dict[str, Allocation] = {}  # by spool name
 
-    def admit(self, waiting: Sequence[Entry], idle: Mapping[int, int] = {}, now: float = 0.0) -> list[Grant]:
+    def admit(self, waiting: Sequence[SpooledJob], idle: Mapping[int, int] = {}, now: float = 0.0) -> list[Allocation]:
         """The jobs to start `now`, in Unix seconds. Cores with more recent `idle` time are used first."""
         grants = []
         for ingests, slots in ((True, min(_INGESTS, self._slots)), (False, self._slots)):
@@ -71,13 +71,13 @@ class Schedule:
         """Free the slot, cores and GPUs of a job."""
         del self._running[name]
 
-    def usable_gpus(self, entry: Entry) -> tuple[Path, ...]:
+    def usable_gpus(self, entry: SpooledJob) -> tuple[Path, ...]:
         """The GPUs on which a job can run, free or not."""
         if entry.needs_cuda_13:
             return tuple(gpu for gpu in self._gpus if gpu not in self._old_gpus)
         return self._gpus
 
-    def _next(self, queue: list[Entry], running: list[Grant]) -> Entry | None:
+    def _next(self, queue: list[SpooledJob], running: list[Allocation]) -> SpooledJob | None:
         """The first job in turn for which cores are free."""
         capacity = max(len(self._cores), self._slots)
         free = capacity - sum(len(one.cores) for one in running)
@@ -88,13 +88,13 @@ class Schedule:
             free = min(free, capacity - cores - passed)
         return None
 
-    def _overdue(self, queue: list[Entry], running: list[Grant], now: float) -> Entry | None:
+    def _overdue(self, queue: list[SpooledJob], running: list[Allocation], now: float) -> SpooledJob | None:
         """The first job in turn that has waited too long, while only other organisations run jobs."""
         busy = {one.entry.organisation for one in running}
         overdue = [one for one in queue if one.organisation not in busy and now - one.submitted >= _PATIENCE]
         return next(self._in_turn(overdue, running), None)
 
-    def _in_turn(self, queue: list[Entry], running: list[Grant]) -> Iterator[Entry]:
+    def _in_turn(self, queue: list[SpooledJob], running: list[Allocation]) -> Iterator[SpooledJob]:
         """Jobs of the organisation with the fewest running jobs come first, then of the one that waited longest.
 
         Leaves out those that wait for GPUs, or for their organisation's other jobs.
@@ -105,28 +105,28 @@ class Schedule:
             if not waits_for_gpus and _is_within_maxima(entry, running):
                 yield entry
 
-    def _core_count(self, entry: Entry) -> int:
+    def _core_count(self, entry: SpooledJob) -> int:
         """The requested number, else as many as suit the inputs, up to half of the machine. Load has no influence."""
         if entry.is_ingest:
             return 0
         default = min(int(entry.job.requires.get("useful_cpus", 1)), max(1, len(self._cores) // 2))
         return min(int(entry.job.requires.get("cpus", default)), len(self._cores))
 
-    def _grant(self, entry: Entry, idle: Mapping[int, int]) -> Grant:
+    def _grant(self, entry: SpooledJob, idle: Mapping[int, int]) -> Allocation:
         users = Counter(core for one in self._running.values() for core in one.cores)
         translations = (one for one in self._running.values() if one.entry.job.action == Action.TRANSLATE)
         borrowed = {core for one in translations for core in one.spare_cores[: TRANSLATION_RUNS - 1]}
         cores = sorted(self._cores, key=lambda core: (users[core], core in borrowed, -idle.get(core, 0)))
         count = self._core_count(entry)
         spare = tuple(core for core in cores[count:] if not users[core])
-        return Grant(entry, frozenset(cores[:count]), spare, self._free_gpus(entry)[: entry.gpus])
+        return Allocation(entry, frozenset(cores[:count]), spare, self._free_gpus(entry)[: entry.gpus])
 
-    def _free_gpus(self, entry: Entry) -> tuple[Path, ...]:
+    def _free_gpus(self, entry: SpooledJob) -> tuple[Path, ...]:
         used = {gpu for one in self._running.values() for gpu in one.gpus}
         return tuple(gpu for gpu in self.usable_gpus(entry) if gpu not in used)
 
 
-def _is_within_maxima(entry: Entry, running: list[Grant]) -> bool:
+def _is_within_maxima(entry: SpooledJob, running: list[Allocation]) -> bool:
     """Whether the organisation may run this job now. One that alone exceeds the limit of GPUs runs alone."""
     own = [one for one in running if one.entry.organisation == entry.organisation]
     most = entry.job.requires

@@ -23,7 +23,7 @@ _log = logging.getLogger("polyshare.runner")
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class SpooledJob:
     """A job in the spool."""
 
     job: Job
@@ -96,7 +96,7 @@ class LocalRunner:
         return RunnerState(RunState.RUNNING if newest.path.stem in running else RunState.QUEUED)
 
 
-def read_entries(spool: Path, job_id: str = "*", known: Mapping[str, Entry] = {}) -> Iterator[Entry]:
+def read_entries(spool: Path, job_id: str = "*", known: Mapping[str, SpooledJob] = {}) -> Iterator[SpooledJob]:
     """The jobs in a spool. Their files never change, so those in `known`, by file name, are not read again."""
     for path in spool.glob(f"{job_id}.*.json"):
         if path.name in known:
@@ -105,7 +105,7 @@ def read_entries(spool: Path, job_id: str = "*", known: Mapping[str, Entry] = {}
         try:
             document = json.loads(path.read_bytes())
             submitted = document.pop("submitted")
-            yield Entry(Job(**document), submitted, path)
+            yield SpooledJob(Job(**document), submitted, path)
         except FileNotFoundError:
             continue  # finished meanwhile
         except (ValueError, TypeError, KeyError):

@@ -16,7 +16,7 @@ from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
 from polyshare.jobs import contract, files, outputs, results, saved, sizing
-from polyshare.jobs.record import Record
+from polyshare.jobs.record import RunRecord
 from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter
 from polyshare.jobs.steps.place import Place, log_path
@@ -49,7 +49,7 @@ class Attempt:
         self.place = place
         self.reporter = reporter
         self.limits = sizing.limits_of(document, place.capacity, len(place.cores) or 1)
-        self.layout = contract.Layout(place.work, place.checkpoints if job.action == Action.TRAIN else None)
+        self.layout = contract.JobFolders(place.work, place.checkpoints if job.action == Action.TRAIN else None)
         self.log = log_path(place.work)
         self.log.parent.mkdir(exist_ok=True)
         self.record = self._new_record()
@@ -199,11 +199,11 @@ class Attempt:
         """The completion of a job that can't go on. It keeps what a training has saved on this machine."""
         return self.failure(reason, self.publish_saved(saved.EVERYTHING))
 
-    def _new_record(self) -> Record:
+    def _new_record(self) -> RunRecord:
         machine = environment.machine_class(self.limits.cpus)
         if self.place.gpus and (found := gpus.models()):
             machine |= {"accelerator": found[0], "driver": found[1]}
-        return Record(
+        return RunRecord(
             self.job.id,
             self.job.attempt,
             self.job.action,
@@ -229,7 +229,7 @@ class Attempt:
             self.reporter.stage("running")
         self.reporter.say(tail)
 
-    def _upload(self, folder: Path, found: list[outputs.Output]) -> list[Entry]:
+    def _upload(self, folder: Path, found: list[outputs.OutputFile]) -> list[Entry]:
         entries = list(outputs.manifest(folder, found).entries)
         if self.is_stopped():
             raise Fenced("the job was cancelled")

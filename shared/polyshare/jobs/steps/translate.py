@@ -14,12 +14,13 @@ from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import TRANSLATION_RUNS
 from polyshare.sandbox.run import Finished, Prepared, Run, Wheel, never
 from polyshare.translation import isolated_find, pipeline
+from polyshare.translation.options import ConversionOptions
 
 
 def perform(attempt: Attempt) -> CompleteJob:
     """Translate a model to ONNX, and publish the translation or the report of its failure."""
     chosen = attempt.document.translate or {}
-    options = pipeline.Options.from_json({name: value for name, value in chosen.items() if value is not None})
+    options = ConversionOptions.from_json({name: value for name, value in chosen.items() if value is not None})
     sizing.check_translation(attempt.document, attempt.place.capacity, attempt.limits)
     runs = _Runs(attempt, options.file)
     attempt.layout.make()
@@ -92,7 +93,7 @@ class _Runs:
         )
 
 
-def _registered_data(layout: contract.Layout) -> Path | None:
+def _registered_data(layout: contract.JobFolders) -> Path | None:
     """The folder of the rows on which the model and its translation are compared."""
     folders = map(layout.channel, ("test", "train"))
     return next(filter(Path.is_dir, folders), None)

@@ -14,7 +14,7 @@ from polyshare.errors import Mismatch
 from polyshare.ledger import artifacts
 from polyshare.ledger.reasons import Reason
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
-from polyshare.ports import Attestation, Entries, Register, Result, Revocation
+from polyshare.ports import AttestationEntry, Entries, Register, Result, Revocation
 
 # web3 imports py_ecc, which raises the recursion limit so far that deeply nested JSON would crash the process.
 # ruff: noqa: E402
@@ -93,7 +93,7 @@ def call_data(entries: Entries) -> bytes:
             case Result():
                 function = "recordMany"
                 rows.append((entry.id, entry.outcome, entry.commitment, entry.metadata_root, entry.provenance))
-            case Revocation() | Attestation():
+            case Revocation() | AttestationEntry():
                 function = "revokeMany" if isinstance(entry, Revocation) else "attestMany"
                 rows.append((entry.id, entry.digest))
     return encode_call(function, rows)

@@ -36,7 +36,7 @@ _PAGE = 100  # contracts per request
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class DeploymentStep:
     """One transaction: its description, recipient and data. `to` is None if it creates a contract."""
 
     what: str
@@ -45,14 +45,14 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class DeploymentPlan:
     """The remaining steps in order, and the resulting trust root."""
 
     trust_root: TrustRoot
-    steps: tuple[Step, ...]
+    steps: tuple[DeploymentStep, ...]
 
 
-def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot | None = None) -> Plan:
+def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot | None = None) -> DeploymentPlan:
     """Plan the missing steps for a registry with these writers. `known` is the trust root of an existing registry.
 
     Raises Mismatch if the chain or the deployed code is wrong, Forbidden if `owner` doesn't own the registry, and
@@ -64,10 +64,12 @@ def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot |
     created = _created_by(rpc, owner) if known is None else {}
     registry = known.registry if known else _find(artifacts.REGISTRY, created, b"")
     nonce = nonce_at(rpc, owner)
-    steps: list[Step] = []
+    steps: list[DeploymentStep] = []
     if registry is None:
         registry = created_address(owner, nonce)
-        steps.append(Step(f"create the registry {hexadecimal(registry)}", None, creation(artifacts.REGISTRY, owner)))
+        steps.append(
+            DeploymentStep(f"create the registry {hexadecimal(registry)}", None, creation(artifacts.REGISTRY, owner))
+        )
         at: dict[Kind, bytes | None] = {}
     else:
         _check_code(rpc, artifacts.REGISTRY, registry, registry)
@@ -82,16 +84,18 @@ def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot |
             if address is None:
                 address = created_address(owner, nonce + len(steps))
                 steps.append(
-                    Step(f"create the definition {name} {hexadecimal(address)}", None, creation(name, registry))
+                    DeploymentStep(
+                        f"create the definition {name} {hexadecimal(address)}", None, creation(name, registry)
+                    )
                 )
             data = encode_call("defineKind", kind, address)
-            defining.append(Step(f"define kind {int(kind)} as {name}", registry, data))
+            defining.append(DeploymentStep(f"define kind {int(kind)} as {name}", registry, data))
         definitions[int(kind)] = address
     steps += defining
     steps += [allow(registry, w) for w in writers if not at or not is_writer(rpc, registry, w)]
     if at and steps:
         check_owner(rpc, registry, owner)
-    return Plan(TrustRoot(chain_id, registry, definitions), tuple(steps))
+    return DeploymentPlan(TrustRoot(chain_id, registry, definitions), tuple(steps))
 
 
 def deploy(
@@ -120,7 +124,13 @@ def deploy(
 
 
 def send(
-    rpc: Rpc, key: Signer, chain_id: int, step: Step, *, journal: Journal | None = None, patience: float = 60.0
+    rpc: Rpc,
+    key: Signer,
+    chain_id: int,
+    step: DeploymentStep,
+    *,
+    journal: Journal | None = None,
+    patience: float = 60.0,
 ) -> None:
     """Send a step and wait for it. Raises Unavailable after `patience` seconds, Conflict if it reverts."""
     nonce = nonce_at(rpc, key.address)
@@ -143,9 +153,9 @@ def send(
         raise Conflict(f"“{step.what}” did not succeed: transaction {hexadecimal(signed.hash)} reverted")
 
 
-def allow(registry: bytes, writer: bytes, allowed: bool = True) -> Step:
+def allow(registry: bytes, writer: bytes, allowed: bool = True) -> DeploymentStep:
     data = encode_call("allow", writer, allowed)
-    return Step(f"{'allow' if allowed else 'forbid'} {hexadecimal(writer)} to write", registry, data)
+    return DeploymentStep(f"{'allow' if allowed else 'forbid'} {hexadecimal(writer)} to write", registry, data)
 
 
 def owner_of(rpc: Rpc, registry: bytes) -> bytes:

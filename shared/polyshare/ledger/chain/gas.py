@@ -5,7 +5,7 @@ Costs are those of the London hard fork (EIP-2929, EIP-3529). A test compares th
 
 from __future__ import annotations
 
-from polyshare.ports import Attestation, Entries, Entry, Register, Result
+from polyshare.ports import AttestationEntry, Entries, Entry, Register, Result
 
 TRANSACTION = 21_000 + 2 * 22_100 + 15_000  # intrinsic cost; first write of head and count; call and allow-list
 
@@ -31,7 +31,7 @@ def gas_of(entry: Entry) -> int:
         return _CREATE + _CODE * (length + 45) + calldata + _MEMORY * words + _REGISTER + supersedes
     if isinstance(entry, Result):
         return _RESULT + _BYTE * 160
-    if isinstance(entry, Attestation):
+    if isinstance(entry, AttestationEntry):
         return _ATTESTATION + _BYTE * 64
     return _REVOCATION + _BYTE * 64
 

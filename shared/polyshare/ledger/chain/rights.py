@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from polyshare.errors import Forbidden
 from polyshare.ledger.chain.contract import encode_call, is_writer, named_writers, read_address
-from polyshare.ledger.chain.deploy import Step, allow, check_owner, owner_of
+from polyshare.ledger.chain.deploy import DeploymentStep, allow, check_owner, owner_of
 from polyshare.ledger.chain.read import has_logs
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
 
@@ -27,7 +27,7 @@ def read_rights(rpc: Rpc, registry: bytes) -> Rights:
     return Rights(owner_of(rpc, registry), pending if any(pending) else None, _writers(rpc, registry))
 
 
-def allowing(rpc: Rpc, registry: bytes, owner: bytes, writers: Sequence[bytes], allowed: bool) -> list[Step]:
+def allowing(rpc: Rpc, registry: bytes, owner: bytes, writers: Sequence[bytes], allowed: bool) -> list[DeploymentStep]:
     """Steps to allow or forbid accounts to write; none for accounts that need no change. Raises Forbidden."""
     steps = [allow(registry, w, allowed) for w in writers if is_writer(rpc, registry, w) != allowed]
     if steps:
@@ -35,16 +35,16 @@ def allowing(rpc: Rpc, registry: bytes, owner: bytes, writers: Sequence[bytes], 
     return steps
 
 
-def transferring(rpc: Rpc, registry: bytes, owner: bytes, to: bytes) -> list[Step]:
+def transferring(rpc: Rpc, registry: bytes, owner: bytes, to: bytes) -> list[DeploymentStep]:
     """Steps to offer the registry to another owner, who must accept it. Raises Forbidden."""
     if to in (owner_of(rpc, registry), pending_owner_of(rpc, registry)):
         return []
     check_owner(rpc, registry, owner)
     what = f"offer the registry to {hexadecimal(to)}, which owns it when it accepts"
-    return [Step(what, registry, encode_call("transferOwnership", to))]
+    return [DeploymentStep(what, registry, encode_call("transferOwnership", to))]
 
 
-def accepting(rpc: Rpc, registry: bytes, by: bytes) -> list[Step]:
+def accepting(rpc: Rpc, registry: bytes, by: bytes) -> list[DeploymentStep]:
     """Steps to accept a registry that was offered. Raises Forbidden."""
     if owner_of(rpc, registry) == by:
         return []
@@ -55,7 +55,7 @@ def accepting(rpc: Rpc, registry: bytes, by: bytes) -> list[Step]:
             f"the registry {hexadecimal(registry)} is offered to {to}, not to {hexadecimal(by)}: its owner must "
             "transfer it first"
         )
-    return [Step(f"make {hexadecimal(by)} the registry's owner", registry, encode_call("acceptOwnership"))]
+    return [DeploymentStep(f"make {hexadecimal(by)} the registry's owner", registry, encode_call("acceptOwnership"))]
 
 
 def _writers(rpc: Rpc, registry: bytes) -> tuple[bytes, ...] | None:

@@ -18,7 +18,7 @@ from polyshare.domain.metadata import keccak256
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class JournalledTransaction:
     sender: bytes
     nonce: int
     hash: bytes
@@ -57,7 +57,7 @@ class Journal:
         finally:
             os.close(descriptor)
 
-    def read(self, offset: int = 0) -> Iterator[Entry]:
+    def read(self, offset: int = 0) -> Iterator[JournalledTransaction]:
         """The entries after the first `offset` bytes, in order."""
         if not self.path.exists():
             return
@@ -69,10 +69,10 @@ class Journal:
                     yield entry
 
 
-def _parse(line: bytes) -> Entry | None:
+def _parse(line: bytes) -> JournalledTransaction | None:
     try:
         sender, nonce, digest, raw = line.decode("ascii").split()
-        entry = Entry(bytes.fromhex(sender), int(nonce), bytes.fromhex(digest), bytes.fromhex(raw))
+        entry = JournalledTransaction(bytes.fromhex(sender), int(nonce), bytes.fromhex(digest), bytes.fromhex(raw))
     except ValueError:
         return None
     return entry if keccak256(entry.raw) == entry.hash else None

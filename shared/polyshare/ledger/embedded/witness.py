@@ -23,7 +23,7 @@ from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey
 _LONGEST = 64 * 1024  # bytes of a request
 
 
-class Signer:
+class WitnessSigner:
     """A witness's key, and the checkpoint of each log that it signed last."""
 
     def __init__(self, folder: Path, name: str, logs: Sequence[VerifierKey]) -> None:
@@ -75,7 +75,7 @@ class Signer:
         return self._folder / f"{log.key.hex()}{since}.json"
 
 
-def serve(signer: Signer, host: str, port: int) -> ThreadingHTTPServer:
+def serve(signer: WitnessSigner, host: str, port: int) -> ThreadingHTTPServer:
     """A server for `POST /add-checkpoint`, not yet running."""
 
     class Handler(BaseHTTPRequestHandler):

@@ -19,7 +19,7 @@ from polyshare.catalogue.tables import aliases, assets, requirements
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role, State, alias_reference
-from polyshare.domain.bounds import Bound, read_bounds
+from polyshare.domain.bounds import ScoreBound, read_bounds
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.domain.scores import PARTNER_METRICS, check_metric, merit
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
@@ -167,7 +167,7 @@ def _check(
             raise Conflict(f"{candidate.show(metric)} is worse than {incumbent.show(metric)}")
 
 
-def _bounds(requirement: Requirement) -> list[Bound]:
+def _bounds(requirement: Requirement) -> list[ScoreBound]:
     return [bound for text in requirement.where for bound in read_bounds(text)]
 
 

@@ -28,7 +28,7 @@ from polyshare.operations.registration.declare import check_metadata
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.reserve import details_of, looks_like_an_id
 from polyshare.operations.storage.room import check_room
-from polyshare.ports import Listed
+from polyshare.ports import StoredObject
 
 _MOST_LARGE = 100_000  # files of more than 1 MiB, which are not in packs: the job's result lists them
 _LARGEST_COMMIT = 16 * 1024 * 1024  # bytes of a _committed_ file
@@ -38,7 +38,7 @@ _LARGEST_COMMIT = 16 * 1024 * 1024  # bytes of a _committed_ file
 class Arrival:
     """A complete new source, and the name of its dataset."""
 
-    marker: Listed
+    marker: StoredObject
     objects: Objects
     organisation: str
     name: str
@@ -131,7 +131,7 @@ def _check_files(arrival: Arrival) -> None:
     together.check(item.path for item in objects)
 
 
-def _read(ports: Ports, marker: Listed) -> Drop:
+def _read(ports: Ports, marker: StoredObject) -> Drop:
     body = ports.inbox().get(marker.key, limit=LARGEST_DOCUMENT)
     try:
         drop: Drop = decode(body or b"{}", Drop)

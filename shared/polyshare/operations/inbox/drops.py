@@ -35,7 +35,7 @@ from polyshare.operations.inbox.sources import (
 )
 from polyshare.operations.inbox.status import TEMPORARY, outcome, show, tidy
 from polyshare.operations.registration.reserve import details_of, reserved_dataset
-from polyshare.ports import Listed
+from polyshare.ports import StoredObject
 
 _PAUSE = "inbox listing"  # a row of `leases`: the whole inbox is listed again when it expires
 _LARGE_INBOX = 1000  # objects
@@ -124,7 +124,7 @@ def start_time(ports: Ports) -> float:
     return math.inf if found is None else found.modified
 
 
-def _look_at(ports: Ports, marker: Listed | None, objects: Objects, since: float) -> int:
+def _look_at(ports: Ports, marker: StoredObject | None, objects: Objects, since: float) -> int:
     """Start the ingest of a source if it is complete and new, or else update its status. Returns 1 if it started."""
     if marker is None:
         marker = _look_at_unmarked(ports, objects)
@@ -152,7 +152,7 @@ def _look_at(ports: Ports, marker: Listed | None, objects: Objects, since: float
     return 0
 
 
-def _look_at_unmarked(ports: Ports, objects: Objects) -> Listed | None:
+def _look_at_unmarked(ports: Ports, objects: Objects) -> StoredObject | None:
     """Update the status of a source without a marker. Returns the object that serves as one, if there is any."""
     if not objects.count:
         if objects.is_single and objects.status is not None:
@@ -165,7 +165,7 @@ def _look_at_unmarked(ports: Ports, objects: Objects) -> Listed | None:
     return implied
 
 
-def _implied_marker(ports: Ports, objects: Objects) -> Listed | str | None:
+def _implied_marker(ports: Ports, objects: Objects) -> StoredObject | str | None:
     """For a folder without a marker: the newest object of a complete reserved dataset, or the reason to wait.
 
     None if a reserved dataset has its outcome.
@@ -188,7 +188,7 @@ def _implied_marker(ports: Ports, objects: Objects) -> Listed | str | None:
     return objects.newest
 
 
-def _has_later_files(marker: Listed, objects: Objects, known: sa.Row[Any] | None, since: float) -> bool:
+def _has_later_files(marker: StoredObject, objects: Objects, known: sa.Row[Any] | None, since: float) -> bool:
     """Whether files were uploaded after the marker. `known` is the marker's drop, if it was handled before."""
     if objects.newest is None or objects.newest.modified < marker.modified:
         return False
@@ -205,7 +205,7 @@ def _has_outcome(known: sa.Row[Any]) -> bool:
     return known.erased is None and bool(known.asset or known.problem)
 
 
-def _show_outcome(ports: Ports, marker: Listed, objects: Objects, known: sa.Row[Any]) -> None:
+def _show_outcome(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any]) -> None:
     if not _has_outcome(known):
         return
     if known.state == State.REGISTERED and not objects.is_reserved:
@@ -213,10 +213,10 @@ def _show_outcome(ports: Ports, marker: Listed, objects: Objects, known: sa.Row[
     show(ports, objects, outcome(known), marker)
 
 
-def _wait(ports: Ports, objects: Objects, reason: str, marker: Listed | None) -> None:
+def _wait(ports: Ports, objects: Objects, reason: str, marker: StoredObject | None) -> None:
     show(ports, objects, {"state": "waiting", "reason": reason}, marker)
 
 
-def _is_new_kind(marker: Listed, objects: Objects) -> bool:
+def _is_new_kind(marker: StoredObject, objects: Objects) -> bool:
     """Whether earlier releases ignored this kind of marker."""
     return objects.is_single or (marker.key == objects.folder + SUCCESS and not objects.is_reserved)

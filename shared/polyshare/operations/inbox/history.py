@@ -12,7 +12,7 @@ from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.operations.inbox.sources import MarkerVersion, sources, status_key
-from polyshare.ports import Listed
+from polyshare.ports import StoredObject
 
 
 def is_replaced(connection: sa.Connection, asset: str) -> bool:
@@ -52,7 +52,7 @@ def _last_upload(ports: Ports, source: str, drops: Sequence[sa.Row[Any]], erased
     return until, has_later_upload
 
 
-def _objects_of(ports: Ports, source: str) -> Iterable[Listed]:
+def _objects_of(ports: Ports, source: str) -> Iterable[StoredObject]:
     """The objects of a folder or a single file, with its status."""
     inbox = ports.inbox()
     if source.endswith("/"):

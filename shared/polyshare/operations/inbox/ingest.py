@@ -9,8 +9,7 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.catalogue import outbox
-from polyshare.catalogue.jobs import Inbox as JobInbox
-from polyshare.catalogue.jobs import add_job
+from polyshare.catalogue.jobs import IngestFiles, add_job
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import assets, inbox_drops, stages
 from polyshare.context import Ports
@@ -29,10 +28,10 @@ from polyshare.operations.inbox.status import show
 from polyshare.operations.inbox.withdrawals import restrict
 from polyshare.operations.registration.reserve import fail, redeem, reserved_dataset
 from polyshare.operations.uploads.blobs import prefix as blobs_of
-from polyshare.ports import Bucket, Listed
+from polyshare.ports import Bucket, StoredObject
 
 
-def begin(ports: Ports, marker: Listed, objects: Objects) -> int:
+def begin(ports: Ports, marker: StoredObject, objects: Objects) -> int:
     """Queue the ingest of a new source, or record its refusal. Returns 1 if this call queued it, else 0."""
     arrival = _arrival(ports, marker, objects)
     try:
@@ -52,7 +51,7 @@ def begin(ports: Ports, marker: Listed, objects: Objects) -> int:
     return 1
 
 
-def _arrival(ports: Ports, marker: Listed, objects: Objects) -> Arrival:
+def _arrival(ports: Ports, marker: StoredObject, objects: Objects) -> Arrival:
     organisation, _, name = objects.source.rstrip("/").rpartition("/")
     now = ports.clock.now()
     if objects.is_single:
@@ -74,16 +73,16 @@ def _refuse(ports: Ports, arrival: Arrival, error: PolyshareError) -> None:
             fail(connection, ports, arrival.reserved.id, error.message)
 
 
-def _save(ports: Ports, key: str, objects: Objects, digest: str) -> JobInbox:
+def _save(ports: Ports, key: str, objects: Objects, digest: str) -> IngestFiles:
     """Store the list of the files for the job. `digest` is that of the only file, if it was announced."""
     target = BytesIO()
     write((msgspec.structs.replace(item, digest=digest) for item in objects), target)
     data = target.getvalue()
     ports.store().put(Bucket.BLOBS, key, data)
-    return JobInbox(objects.folder, objects.count, objects.size, key, len(data), str(digest_bytes(data)))
+    return IngestFiles(objects.folder, objects.count, objects.size, key, len(data), str(digest_bytes(data)))
 
 
-def _queue(ports: Ports, arrival: Arrival, drop: Drop, job: str, inbox: JobInbox) -> str | None:
+def _queue(ports: Ports, arrival: Arrival, drop: Drop, job: str, inbox: IngestFiles) -> str | None:
     """Add the dataset and its job. Returns the dataset's id, or None if another process has handled the drop."""
     marker, objects, now = arrival.marker, arrival.objects, arrival.now
     with ports.catalogue.transaction() as connection:

@@ -14,10 +14,10 @@ from polyshare.domain.assets import State
 from polyshare.operations.inbox.history import later_drops
 from polyshare.operations.inbox.sources import Objects
 from polyshare.operations.inbox.status import OUTCOMES
-from polyshare.ports import Listed
+from polyshare.ports import StoredObject
 
 
-def known_drop(connection: sa.Connection, marker: Listed, objects: Objects) -> sa.Row[Any] | None:
+def known_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
     """The outcome of this drop if it was handled. A marker that is uploaded again is new if its version is outdated."""
     if exact := _exact_drop(connection, marker, objects):
         return exact
@@ -30,7 +30,7 @@ def known_drop(connection: sa.Connection, marker: Listed, objects: Objects) -> s
     return None if is_revoked or _is_superseded(connection, same.asset, marker) else same
 
 
-def note_repetition(ports: Ports, marker: Listed, objects: Objects, known: sa.Row[Any]) -> None:
+def note_repetition(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any]) -> None:
     """Record that a marker which was uploaded again is handled. Otherwise a later version could make it look new."""
     drop = objects.identity(marker)
     if drop["etag"] == known.etag:
@@ -41,7 +41,7 @@ def note_repetition(ports: Ports, marker: Listed, objects: Objects, known: sa.Ro
             connection.execute(inbox_drops.insert().values(asset=known.asset, problem="", **drop))
 
 
-def same_drop(connection: sa.Connection, marker: Listed, objects: Objects) -> sa.Row[Any] | None:
+def same_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
     """The newest drop with the same marker and files that has not failed, and was not erased before this upload."""
     was_there = assets.c.erased.is_(None) | (assets.c.erased >= marker.modified)
     same = inbox_drops.c.listing == objects.identity(marker)["listing"], assets.c.state != State.FAILED, was_there
@@ -52,12 +52,12 @@ def drops_of(objects: Objects) -> sa.Select[Any]:
     return OUTCOMES.where(inbox_drops.c.prefix == objects.source)
 
 
-def _exact_drop(connection: sa.Connection, marker: Listed, objects: Objects) -> sa.Row[Any] | None:
+def _exact_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
     """The drop with this very upload of the marker."""
     return connection.execute(drops_of(objects).where(inbox_drops.c.etag == objects.identity(marker)["etag"])).first()
 
 
-def _is_superseded(connection: sa.Connection, asset: str, marker: Listed) -> bool:
+def _is_superseded(connection: sa.Connection, asset: str, marker: StoredObject) -> bool:
     """Whether an asset had a successor, from the inbox or from elsewhere, when a marker was uploaded."""
     has_not_failed = assets.c.state != State.FAILED
     if connection.scalar(later_drops(asset).where(has_not_failed)):

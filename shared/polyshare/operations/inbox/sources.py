@@ -15,7 +15,7 @@ from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain import decoding
 from polyshare.domain.listing import Dropped
 from polyshare.operations.registration.reserve import looks_like_an_id
-from polyshare.ports import Inbox, Listed
+from polyshare.ports import Inbox, StoredObject
 
 MARKER = "dataset.json"
 SUCCESS = "_SUCCESS"
@@ -50,9 +50,9 @@ class Objects:
     def __init__(self, source: str) -> None:
         self.source, self.count, self.size, self.large = source, 0, 0, 0
         self.folder = source[: source.rfind("/") + 1]  # paths are relative to it
-        self.newest: Listed | None = None
-        self.status: Listed | None = None
-        self.document: Listed | None = None  # dataset.json
+        self.newest: StoredObject | None = None
+        self.status: StoredObject | None = None
+        self.document: StoredObject | None = None  # dataset.json
         self.skipped = 0  # bookkeeping files
         self.commits: list[str] = []  # keys of Databricks' _started_ and _committed_ files
         self._listing = sha256()
@@ -67,7 +67,7 @@ class Objects:
         """Whether it is a folder with the id of a reserved dataset as its name."""
         return not self.is_single and looks_like_an_id(self.folder.split("/")[1])
 
-    def add(self, item: Listed) -> None:
+    def add(self, item: StoredObject) -> None:
         line = msgspec.json.encode(Dropped(item.key.removeprefix(self.folder), item.size, item.etag)) + b"\n"
         self._lines.write(line)
         self._listing.update(line)
@@ -80,7 +80,7 @@ class Objects:
         self._lines.seek(0)
         return map(decoding.decoder(Dropped).decode, self._lines)
 
-    def identity(self, marker: Listed) -> dict[str, str]:
+    def identity(self, marker: StoredObject) -> dict[str, str]:
         """The columns that identify a drop: its source, this version of its marker, and a digest of its listing."""
         listing = self._digest(marker.key, marker.etag)
         version = MarkerVersion(marker.etag, marker.modified)
@@ -95,16 +95,16 @@ class Objects:
         return sha256(f"{marker_key} {marker_etag} {self._listing.hexdigest()}".encode()).hexdigest()
 
 
-def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[Listed | None, Objects]]:
+def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[StoredObject | None, Objects]]:
     """Each source, or only one, with its marker if it has one. A single file is its own marker.
 
     A status file whose single file is gone is a source without files.
     """
-    singles: dict[str, Listed] = {}
+    singles: dict[str, StoredObject] = {}
     folder = _Folder("")
     is_single = only and not only.endswith("/")
     if is_single:
-        items: Iterable[Listed] = filter(None, map(inbox.find, (only, status_key(only))))
+        items: Iterable[StoredObject] = filter(None, map(inbox.find, (only, status_key(only))))
     else:
         items = inbox.list(only)
     for item in items:
@@ -168,9 +168,9 @@ class _Folder:
 
     def __init__(self, prefix: str) -> None:
         self.prefix, self._all, self._data = prefix, Objects(prefix), Objects(prefix)
-        self._success: Listed | None = None
+        self._success: StoredObject | None = None
 
-    def add(self, item: Listed) -> None:
+    def add(self, item: StoredObject) -> None:
         path = item.key.removeprefix(self.prefix)
         if path == STATUS:
             self._all.status = self._data.status = item
@@ -187,7 +187,7 @@ class _Folder:
             else:
                 self._data.add(item)
 
-    def close(self) -> Iterator[tuple[Listed | None, Objects]]:
+    def close(self) -> Iterator[tuple[StoredObject | None, Objects]]:
         """The newer marker counts. With _SUCCESS, bookkeeping files are left out."""
         document, success = self._all.document, self._success
         is_reserved = self.prefix and looks_like_an_id(self.prefix.split("/")[1])  # its announced size counts all files

@@ -14,7 +14,7 @@ from polyshare.errors import NotFound, TooLarge
 from polyshare.operations.inbox.history import is_replaced
 from polyshare.operations.inbox.sources import Objects, status_key
 from polyshare.operations.inbox.withdrawals import RESTRICTED
-from polyshare.ports import Listed
+from polyshare.ports import StoredObject
 
 LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
 _NOTICE = sa.select(stages.c.detail).where(stages.c.asset == assets.c.id, stages.c.stage == RESTRICTED)
@@ -51,7 +51,7 @@ def outcome(row: sa.Row[Any]) -> dict[str, Any]:
     return status
 
 
-def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: Listed | None = None) -> None:
+def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: StoredObject | None = None) -> None:
     """Write a source's status unless it is there. The listing is usually enough, so a sweep reads few status files."""
     if objects.skipped:
         status = {**status, "skipped": "temporary, checksum and commit files of Spark"}
@@ -63,7 +63,7 @@ def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: Listed 
     ports.inbox().put(key, data)
 
 
-def tidy(ports: Ports, status: Listed) -> None:
+def tidy(ports: Ports, status: StoredObject) -> None:
     """Delete the status of a temporary file that is gone."""
     data = msgspec.json.encode(TEMPORARY)
     if status.size == len(data) and _read(ports, status.key) == data:

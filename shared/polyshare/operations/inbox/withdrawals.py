@@ -13,7 +13,7 @@ from polyshare.catalogue.tables import assets, audit, inbox_drops, stages
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Invalid
 from polyshare.operations.inbox.sources import MARKER, Objects
-from polyshare.ports import Listed
+from polyshare.ports import StoredObject
 
 RESTRICTED = "restricted"  # a stage; its detail says why a version has fewer readers than its drop asked for
 _WAS_SET = sa.exists().where(audit.c.asset == assets.c.id, audit.c.action == "visibility")
@@ -27,7 +27,7 @@ class Limit:
     reason: str
 
 
-def check_not_withdrawn(connection: sa.Connection, marker: Listed, objects: Objects) -> None:
+def check_not_withdrawn(connection: sa.Connection, marker: StoredObject, objects: Objects) -> None:
     """Raises Invalid for the files of an erased or revoked version, unless they come with another dataset.json."""
     listing = objects.identity(marker)["listing"]
     for drop in _with_same_files(connection, objects):

@@ -9,7 +9,7 @@ from hashlib import sha256
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
-from polyshare.catalogue.jobs import Job, JobState, get_job, move_job
+from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
@@ -90,7 +90,7 @@ def start(ports: Ports, job: str, *, lost: int | None = None) -> bool:
     return True
 
 
-def _take_back(ports: Ports, row: Job, at: float) -> None:
+def _take_back(ports: Ports, row: JobRow, at: float) -> None:
     """Let a job wait again that the runner did not accept: a full disk or a quota uses up none of its attempts."""
     with ports.catalogue.transaction() as connection:
         lock_job(connection, row.id)
@@ -101,7 +101,7 @@ def _take_back(ports: Ports, row: Job, at: float) -> None:
             connection.execute(stages.delete().where(*mine))
 
 
-def _may_start(connection: sa.Connection, row: Job, asset: Asset) -> bool:
+def _may_start(connection: sa.Connection, row: JobRow, asset: Asset) -> bool:
     if row.action is Action.INGEST:
         return bool(asset.state == State.UPLOADING)
     if asset.erased is not None or asset.state not in (State.QUEUED, State.RUNNING, State.PUBLISHING):
@@ -131,7 +131,7 @@ def _chosen_limits(asset: Asset) -> dict[str, float]:
     return request["limits"] if request else {}
 
 
-def _requires(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, str]:
+def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset) -> dict[str, str]:
     """What the job needs from its runner: see domain.job.Job."""
     training = asset.training_request
     chosen, estimates = _chosen_limits(asset), job_limits.estimates(connection, asset.id)
@@ -172,7 +172,7 @@ def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:
     return connection.scalar(own_torch.limit(1)) is None
 
 
-def _lost_input(connection: sa.Connection, row: Job, asset: Asset, now: float) -> str | None:
+def _lost_input(connection: sa.Connection, row: JobRow, asset: Asset, now: float) -> str | None:
     """The reason why an input can't be read any more, if there is one."""
     try:
         readable_inputs(connection, row, asset, now)

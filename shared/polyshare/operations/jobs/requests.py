@@ -15,7 +15,7 @@ import sqlalchemy as sa
 
 from polyshare.api import AskInputUrls, AskOutputUrls, InputFile, JobDocument, JobProgress, SignedUrl
 from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
-from polyshare.catalogue.jobs import STARTED, Inbox, Job, JobState, find_job, move_job
+from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
@@ -116,7 +116,7 @@ def sign_inputs(ports: Ports, job: str, token: str, body: AskInputUrls) -> list[
     return signed
 
 
-def _sign_inbox(ports: Ports, inbox: Inbox, wanted: InputFile) -> SignedUrl:
+def _sign_inbox(ports: Ports, inbox: IngestFiles, wanted: InputFile) -> SignedUrl:
     """The URL of the list of an ingest's files, or of one of them: the version that was listed."""
     seconds = ports.settings.url_seconds
     if wanted.path == LIST:
@@ -158,7 +158,7 @@ def sign_outputs(ports: Ports, job: str, token: str, body: AskOutputUrls) -> lis
     return sign_parts(ports, upload, wanted)
 
 
-def authenticate(connection: sa.Connection, ports: Ports, job: str, token: str) -> Job:
+def authenticate(connection: sa.Connection, ports: Ports, job: str, token: str) -> JobRow:
     """The job, if the token is valid for it. Raises Unauthenticated, also if there is no such job."""
     row = find_job(connection, sa.select(jobs).where(jobs.c.id == job))
     token_hash = sha256(token.encode()).digest()
@@ -169,7 +169,7 @@ def authenticate(connection: sa.Connection, ports: Ports, job: str, token: str) 
     return row
 
 
-def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: float) -> list[tuple[Asset, str]]:
+def readable_inputs(connection: sa.Connection, row: JobRow, asset: Asset, now: float) -> list[tuple[Asset, str]]:
     """A job's input assets with their roles.
 
     Raises Erased if one was erased, Forbidden if the caller who registered the job lost access to one.
@@ -194,7 +194,7 @@ def readable_inputs(connection: sa.Connection, row: Job, asset: Asset, now: floa
     return [(parent, link.role) for parent, link in zip(inputs, linked, strict=True)]
 
 
-def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset) -> dict[str, list[dict[str, Any]]]:
+def channels_of(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset) -> dict[str, list[dict[str, Any]]]:
     """Channel → files, see `domain.channels`. An input with packs is listed by its role: the job sorts its files.
 
     Raises as `readable_inputs`.
@@ -221,12 +221,12 @@ def channels_of(connection: sa.Connection, ports: Ports, row: Job, asset: Asset)
     return channels
 
 
-def upload_of(row: Job) -> str:
+def upload_of(row: JobRow) -> str:
     """The upload id of a job's current attempt. Each attempt has its own prefix in the store."""
     return _upload(row.id, row.attempt)
 
 
-def uploads_of(row: Job) -> list[str]:
+def uploads_of(row: JobRow) -> list[str]:
     """The upload ids of all attempts."""
     return [_upload(row.id, attempt) for attempt in range(1, row.attempt + 1)]
 
@@ -235,7 +235,7 @@ def _upload(job: str, attempt: int) -> str:
     return f"{job.replace('-', '')}{attempt:04d}"
 
 
-def _lost_checkpoints(ports: Ports, row: Job, asset: Asset) -> list[dict[str, Any]]:
+def _lost_checkpoints(ports: Ports, row: JobRow, asset: Asset) -> list[dict[str, Any]]:
     """The checkpoints of an earlier attempt, like `_items`. They replace those of a model that the job resumes."""
     kept = checkpoints.newest(ports, asset.organisation, uploads_of(row)[:-1])
     return [{**item.entry.to_json(), "key": item.key} for item in kept]
@@ -262,7 +262,7 @@ def _item_json(ports: Ports, item: dict[str, Any]) -> dict[str, Any]:
     return shown
 
 
-def _advance(connection: sa.Connection, ports: Ports, row: Job, asset: Asset, stage: str) -> None:
+def _advance(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset, stage: str) -> None:
     last = last_stage(connection, asset.id, stages.c.stage != STOPPING)
     if last == "waiting" and stage in ("started", "preparing"):
         stage = last  # still waiting: it only checked again
@@ -274,7 +274,7 @@ def _advance(connection: sa.Connection, ports: Ports, row: Job, asset: Asset, st
         connection.execute(stages.insert().values(asset=asset.id, stage=stage[:32], at=ports.clock.now()))
 
 
-def authorised(connection: sa.Connection, ports: Ports, job: str, token: str, attempt: int | None) -> Job:
+def authorised(connection: sa.Connection, ports: Ports, job: str, token: str, attempt: int | None) -> JobRow:
     """As `authenticate`. Raises Conflict if the job has ended, or if `attempt` is not its current one."""
     row = authenticate(connection, ports, job, token)
     if row.completion is not None or row.state not in STARTED:

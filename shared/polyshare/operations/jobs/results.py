@@ -16,7 +16,7 @@ from polyshare import events
 from polyshare.api import CompleteJob, File, KeepCheckpoints
 from polyshare.catalogue import outbox, search
 from polyshare.catalogue.assets import Asset, JobResult, fail_asset, get_asset, move_asset
-from polyshare.catalogue.jobs import STARTED, Job, JobState, get_job, move_job
+from polyshare.catalogue.jobs import STARTED, JobRow, JobState, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import files, jobs, stages, writes
 from polyshare.context import Ports
@@ -197,7 +197,7 @@ def result_document(asset: Asset, rows: Iterable[Mapping[Any, Any]]) -> dict[str
     }
 
 
-def _accept_result(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes) -> None:
+def _accept_result(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
     if not body.files:
         raise Invalid("a completed job has at least one output file")
     _check_inputs(asset, body.run)
@@ -205,7 +205,7 @@ def _accept_result(ports: Ports, row: Job, asset: Asset, body: CompleteJob, dige
     _accept(ports, row, asset, body, digest, _Ending(results, reports))
 
 
-def _accept_failure(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes) -> None:
+def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
     reason = body.reason.strip() or "the job gave no reason"
     if row.action is Action.INGEST:
         with ports.catalogue.transaction() as connection:
@@ -221,7 +221,7 @@ def _accept_failure(ports: Ports, row: Job, asset: Asset, body: CompleteJob, dig
     _accept(ports, row, asset, body, digest, _Ending([], reports, reason))
 
 
-def _accept_ingest(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes) -> None:
+def _accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
     def accept(connection: sa.Connection) -> None:
         _was_accepted(connection, row, body, digest)  # only for the errors it raises
         if is_replaced(connection, asset.id):
@@ -241,7 +241,7 @@ def _accept_ingest(ports: Ports, row: Job, asset: Asset, body: CompleteJob, dige
         _accept_failure(ports, row, asset, msgspec.structs.replace(body, reason=reason), digest)
 
 
-def _was_accepted(connection: sa.Connection, row: Job, body: CompleteJob, digest: bytes) -> bool:
+def _was_accepted(connection: sa.Connection, row: JobRow, body: CompleteJob, digest: bytes) -> bool:
     """Whether a concurrent request already completed the job with the same result. Locks the job.
 
     Raises Forbidden if the result was different, Conflict if a new attempt started.
@@ -257,7 +257,7 @@ def _was_accepted(connection: sa.Connection, row: Job, body: CompleteJob, digest
     return False
 
 
-def _accept(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: bytes, ending: _Ending) -> None:
+def _accept(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes, ending: _Ending) -> None:
     """Store a result with its salts. It does not change afterwards."""
     if FORMER_ADDRESS in body.metadata:
         raise Invalid(f"the metadata field {FORMER_ADDRESS} is set by the registry: leave it out")
@@ -295,7 +295,7 @@ def _accept(ports: Ports, row: Job, asset: Asset, body: CompleteJob, digest: byt
         write_files(connection, asset.id, "report", ending.reports)
 
 
-def _collected(ports: Ports, row: Job, asset: Asset, listed: list[File]) -> list[Stored]:
+def _collected(ports: Ports, row: JobRow, asset: Asset, listed: list[File]) -> list[Stored]:
     return collect(ports, asset.organisation, upload_of(row), manifest_of(listed), {}) if listed else []
 
 

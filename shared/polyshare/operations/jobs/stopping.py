@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.jobs import Job, JobState
+from polyshare.catalogue.jobs import JobRow, JobState
 from polyshare.catalogue.tables import stages
 from polyshare.domain.assets import Action
 from polyshare.domain.saved import INTERRUPTED, STOPPING
@@ -12,14 +12,14 @@ from polyshare.domain.saved import INTERRUPTED, STOPPING
 _PATIENCE_SECONDS = 600.0  # on a cluster, the step that uploads needs a node, and may never get one
 
 
-def has_work_to_save(connection: sa.Connection, job: Job) -> bool:
+def has_work_to_save(connection: sa.Connection, job: JobRow) -> bool:
     """Whether a job is a training whose current attempt has started its program."""
     if job.action is not Action.TRAIN or job.state not in (JobState.RUNNING, JobState.PUBLISHING):
         return False
     return last_stage(connection, job.asset, stages.c.stage.in_(("queued", "running"))) == "running"
 
 
-def request_stop(connection: sa.Connection, job: Job, reason: str, now: float) -> None:
+def request_stop(connection: sa.Connection, job: JobRow, reason: str, now: float) -> None:
     """Have a locked job stop. It learns that from the answer to its next report."""
     connection.execute(stages.insert().values(asset=job.asset, stage=STOPPING, at=now, detail=reason))
 
@@ -29,7 +29,7 @@ def stop_reason(connection: sa.Connection, asset: str) -> str | None:
     return connection.scalar(sa.select(stages.c.detail).where(stages.c.asset == asset, stages.c.stage == STOPPING))
 
 
-def is_overdue(connection: sa.Connection, job: Job, now: float) -> bool:
+def is_overdue(connection: sa.Connection, job: JobRow, now: float) -> bool:
     """Whether the registry has waited long enough for the work of a job that ends early."""
     long_ago = now - _PATIENCE_SECONDS
     is_silent = (job.last_report or 0) < long_ago

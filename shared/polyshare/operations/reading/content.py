@@ -13,7 +13,7 @@ from polyshare.context import Ports
 from polyshare.disk import tar
 from polyshare.domain.assets import Caller, Kind, Visibility
 from polyshare.domain.hashing import Digest
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, NotFound
 from polyshare.operations.access import find_content, note_reader
@@ -44,7 +44,7 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
     return row, [(Entry(one.path, Digest.parse(one.digest, one.size, one.parts_root)), one.key) for one in blobs]
 
 
-def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) -> tuple[str, Listed]:
+def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) -> tuple[str, ListedFile]:
     """Like `open_content`, for one file: the key of its blob, and its place there."""
     row, key, file = locate(ports, caller, asset, path, part, allow_revoked=False)
     if row.visibility != Visibility.PUBLIC:
@@ -53,7 +53,7 @@ def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) ->
     return key, file
 
 
-def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[tuple[Listed, str], None, None]:
+def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[tuple[ListedFile, str], None, None]:
     """The files of a part by path, also those in packs, each with the key of its blob. Raises as `find_content`.
 
     The asset can be revoked. If its files are shown, use `note_read` too.
@@ -64,7 +64,7 @@ def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[
         blobs = {one.path: one for one in connection.execute(mine.order_by(files.c.position))}
     if LIST not in blobs:
         for one in blobs.values():
-            yield Listed(one.path, one.size, one.digest.removeprefix("sha256:"), one.parts_root), one.key
+            yield ListedFile(one.path, one.size, one.digest.removeprefix("sha256:"), one.parts_root), one.key
         return
     with opened_list(ports, blobs[LIST].key) as listing:
         for file in listing:

@@ -28,7 +28,7 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Visibility, alias_in
 from polyshare.domain.hashing import part_count
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import find_content, note_reader
@@ -165,14 +165,14 @@ def read_file(ports: Ports, caller: Caller, reference: str, path: str, *, part: 
 
 def locate(
     ports: Ports, caller: Caller, reference: str, path: str, part: str, *, allow_revoked: bool
-) -> tuple[Asset, str, Listed]:
+) -> tuple[Asset, str, ListedFile]:
     """The asset, the key of the blob that has the file, and its place there. Raises as `find_content`."""
     with ports.catalogue.reading() as connection:
         asset = find_content(connection, caller, reference, ports.clock.now(), allow_revoked=allow_revoked)
         mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(_parts(part)))
         rows = {row.path: row for row in connection.execute(mine)}
     if row := rows.get(path):
-        return asset, row.key, Listed(path, row.size, row.digest.removeprefix("sha256:"))
+        return asset, row.key, ListedFile(path, row.size, row.digest.removeprefix("sha256:"))
     if LIST in rows and (place := _find_in_packs(ports, rows, {path}).get(path)):
         return asset, place[0].key, place[1]
     raise NotFound(f"{reference} has no file {path[:200]!r}" + ("" if rows else f": it is {asset.state}"))
@@ -186,7 +186,7 @@ def _parts(part: str) -> tuple[str, ...]:
 
 def _find_in_packs(
     ports: Ports, rows: Mapping[str, sa.Row[Any]], wanted: Set[str]
-) -> dict[str, tuple[sa.Row[Any], Listed]]:
+) -> dict[str, tuple[sa.Row[Any], ListedFile]]:
     """Path → its pack and its place there, for callers that don't read the list of files themselves."""
     with opened_list(ports, rows[LIST].key) as listing:
         return {

@@ -209,7 +209,7 @@ def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence
     return {model.asset: reference_of(model) for model in found}
 
 
-def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.Found]) -> Listed:
+def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.FieldValue]) -> Listed:
     return Listed(
         id=row.id,
         kind=row.kind.label,

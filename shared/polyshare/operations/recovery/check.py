@@ -50,7 +50,7 @@ class Damage(msgspec.Struct, frozen=True):
         return f"{self.subject}: {self.problem}"
 
 
-class Checked(msgspec.Struct):
+class CheckTally(msgspec.Struct):
     """How far a check has come, and what it has found."""
 
     objects: int = 0
@@ -63,7 +63,7 @@ class Checked(msgspec.Struct):
 
 
 def check(
-    ports: Ports, checked: Checked, progress: Progress, on_step: Callable[[], None] = lambda: None
+    ports: Ports, checked: CheckTally, progress: Progress, on_step: Callable[[], None] = lambda: None
 ) -> list[Damage]:
     """Continue a check to its end, and return all damage. Marks the damaged blobs, so that an upload repairs them.
 
@@ -79,7 +79,7 @@ def check(
 
 
 def _check_blobs(
-    ports: Ports, checked: Checked, threads: ThreadPoolExecutor, progress: Progress, on_step: Callable[[], None]
+    ports: Ports, checked: CheckTally, threads: ThreadPoolExecutor, progress: Progress, on_step: Callable[[], None]
 ) -> list[Damage]:
     def read(blob: Blob) -> str | None:
         return damage.read_damage(ports.store(), blob, lambda piece: progress.advance(len(piece)))
@@ -130,7 +130,7 @@ def _holders(ports: Ports, key: str, problem: str) -> list[Damage]:
 
 
 def _check_assets(
-    ports: Ports, checked: Checked, threads: ThreadPoolExecutor, on_step: Callable[[], None]
+    ports: Ports, checked: CheckTally, threads: ThreadPoolExecutor, on_step: Callable[[], None]
 ) -> list[Damage]:
     while page := _asset_ids(ports, checked.last_asset):
         for asset, found in zip(page, threads.map(partial(_asset_damage, ports), page), strict=True):

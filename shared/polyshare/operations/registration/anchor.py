@@ -23,7 +23,7 @@ from polyshare.context import Ports
 from polyshare.errors import Unavailable
 from polyshare.ledger.chain.gas import TRANSACTION, gas_of
 from polyshare.operations.webhooks.queue import announce_anchored
-from polyshare.ports import Attestation, Entry, Receipt, Register, Result, Revocation, SignedTransaction
+from polyshare.ports import AttestationEntry, Entry, Receipt, Register, Result, Revocation, SignedTransaction
 from polyshare.telemetry.tracing import below
 
 _LEASE, _LEASE_SECONDS = "anchor", 10.0
@@ -320,7 +320,7 @@ def entry_of(write: Write) -> Entry:
                 bytes.fromhex(entry["provenance"]),
             )
         case _:
-            kind = Attestation if write.action == "attest" else Revocation
+            kind = AttestationEntry if write.action == "attest" else Revocation
             return kind(bytes.fromhex(entry["id"]), bytes.fromhex(entry["digest"]))
 
 

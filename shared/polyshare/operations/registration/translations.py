@@ -47,7 +47,7 @@ from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, is_offered, readable
 from polyshare.pickles import versions
 from polyshare.telemetry.tracing import continue_trace
-from polyshare.translation.options import REDUCED, Options
+from polyshare.translation.options import REDUCED, ConversionOptions
 from polyshare.translation.translators import GATE, Translator, named
 
 _DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_loss")  # fields of a request
@@ -63,7 +63,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     with ports.catalogue.reading() as connection:
         model = _model(connection, caller, body, now)
         dataset = _dataset(connection, caller, body, model, now)
-    Options(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
+    ConversionOptions(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
     if body.dtype in REDUCED and dataset is None:
         raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
     translator = _translator(ports, model, body)

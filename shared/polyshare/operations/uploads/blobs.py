@@ -14,7 +14,7 @@ from polyshare.catalogue.tables import files
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.hashing import part_count
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import FileList
 from polyshare.domain.manifest import Entry
 from polyshare.ports import Bucket
 
@@ -49,14 +49,14 @@ def is_of_pack(key: str) -> bool:
 
 
 @contextmanager
-def opened_list(ports: Ports, key: str) -> Iterator[Listing]:
+def opened_list(ports: Ports, key: str) -> Iterator[FileList]:
     """The list of an asset's files, from its object in the store."""
     with tempfile.TemporaryFile(prefix="polyshare-") as file:
         while piece := ports.store().get_range(Bucket.BLOBS, key, file.tell(), _PIECE):
             file.write(piece)
             if len(piece) < _PIECE:
                 break
-        yield Listing.read(file)
+        yield FileList.read(file)
 
 
 def parts_key(key: str) -> str:

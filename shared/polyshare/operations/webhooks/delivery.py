@@ -25,7 +25,7 @@ from polyshare.operations.rule import models_of
 from polyshare.operations.webhooks import queue
 from polyshare.operations.webhooks.subscribers import WEBHOOKS, disable, drop_queue, is_unconfirmed, subscriber
 from polyshare.transport.destinations import Destinations
-from polyshare.transport.webhook import ATTEMPT_SECONDS, Attempt, send
+from polyshare.transport.webhook import ATTEMPT_SECONDS, DeliveryAttempt, send
 
 RETRY_SECONDS = (5, 15, 60, 300, 1800, *(hours * 3600 for hours in (1, 3, 8, 12, 24, 24)))  # three days in all
 _JITTER = 0.2  # the largest share by which a retry is earlier
@@ -66,9 +66,9 @@ async def _deliver(ports: Ports) -> None:
     ports.wake()
 
 
-async def _attempt(destinations: Destinations, claim: _Claim, now: float) -> Attempt:
+async def _attempt(destinations: Destinations, claim: _Claim, now: float) -> DeliveryAttempt:
     if is_unconfirmed(claim.webhook):  # its events wait, as for a receiver that is down
-        return Attempt("nothing was sent, because its creator has not used the registry since the upgrade")
+        return DeliveryAttempt("nothing was sent, because its creator has not used the registry since the upgrade")
     return await send(destinations, claim.webhook.url, claim.webhook.secret, claim.event, now)
 
 
@@ -154,7 +154,7 @@ def _of_evaluation(connection: sa.Connection, caller: Caller, row: sa.Row[Any], 
     )
 
 
-def _record(ports: Ports, claim: _Claim, attempt: Attempt) -> None:
+def _record(ports: Ports, claim: _Claim, attempt: DeliveryAttempt) -> None:
     now, webhook = ports.clock.now(), claim.webhook.id
     change, sent = webhooks.update().where(webhooks.c.id == webhook), deliveries.c.id == claim.event.id
     with ports.catalogue.transaction(flushed=False) as connection:

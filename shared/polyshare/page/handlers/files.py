@@ -11,7 +11,7 @@ from polyshare.errors import NotFound, Unavailable
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.page import formats, runtime
-from polyshare.page.answers import File, Page
+from polyshare.page.answers import Page, ShownFile
 from polyshare.page.views import sections, trial
 from polyshare.web.files import downloads
 from polyshare.web.files.downloads import ArchiveQuery, FileQuery
@@ -39,7 +39,7 @@ def file(call: Call[None, MediaQuery]) -> Answer:
     kind = sections.media_type(path)
     data = read_file(call.ports, call.caller, call.path["ref"], path, limit=sections.LARGEST_SHOWN)
     note_read(call.ports, call.caller, call.path["ref"])
-    return Answer(200, File(data, kind, seconds=3600))
+    return Answer(200, ShownFile(data, kind, seconds=3600))
 
 
 def try_model(call: Call) -> Answer:
@@ -62,7 +62,7 @@ def onnx(call: Call) -> Answer:
         raise NotFound("it has no ONNX file that a browser can run")
     data = read_file(call.ports, call.caller, document.id, path, limit=trial.LARGEST_MODEL)
     note_read(call.ports, call.caller, document.id)
-    return Answer(200, File(data, "application/octet-stream", seconds=3600))
+    return Answer(200, ShownFile(data, "application/octet-stream", seconds=3600))
 
 
 def _archive_name(document: api.AssetDocument) -> str:

@@ -7,7 +7,7 @@ from importlib.resources import files
 
 from polyshare.errors import NotFound
 from polyshare.page import runtime
-from polyshare.page.answers import File, Page
+from polyshare.page.answers import Page, ShownFile
 from polyshare.web import reference
 from polyshare.web.route import Answer, Call
 
@@ -24,15 +24,17 @@ def static(call: Call) -> Answer:
     name = call.path["name"]
     if name in runtime.PACKAGE.files:
         kind = "text/javascript" if name.endswith(".mjs") else "application/wasm"
-        return Answer(200, File(runtime.compressed(name), kind, seconds=_CACHE_SECONDS, is_gzip=True))
+        return Answer(200, ShownFile(runtime.compressed(name), kind, seconds=_CACHE_SECONDS, is_gzip=True))
     file = files("polyshare.page") / "static" / name
     if "/" in name or name.startswith(".") or not file.is_file():
         raise NotFound(f"there is no {name[:100]!r}")
-    return Answer(200, File(file.read_bytes(), mimetypes.guess_type(name)[0] or "text/plain", seconds=_CACHE_SECONDS))
+    return Answer(
+        200, ShownFile(file.read_bytes(), mimetypes.guess_type(name)[0] or "text/plain", seconds=_CACHE_SECONDS)
+    )
 
 
 def verify(call: Call) -> Answer:
     """Verify files in the browser. This page can't send anything anywhere."""
     data = (files("polyshare.verify") / "javascript" / "verify.html").read_bytes()
     policy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'"
-    return Answer(200, File(data, "text/html", policy=policy))
+    return Answer(200, ShownFile(data, "text/html", policy=policy))

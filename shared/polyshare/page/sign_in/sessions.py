@@ -73,7 +73,7 @@ def _renewed(ports: Ports, tokens: _Tokens) -> _Tokens:
     form = {"grant_type": "refresh_token", "refresh_token": tokens.refresh, "client_id": ports.settings.oidc_client}
     try:
         grant = oidc.grant(ports.settings.people_issuer, **form)
-    except oidc.Refused as error:
+    except oidc.GrantRefused as error:
         raise Unauthenticated(_ENDED) from error
     return _granted({"refresh_token": tokens.refresh, **grant}, ports.clock.now())
 

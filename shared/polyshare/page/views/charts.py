@@ -30,7 +30,7 @@ class Curve:
     highest: float
 
 
-class Evaluation(msgspec.Struct, frozen=True):
+class TrainingScores(msgspec.Struct, frozen=True):
     """A training's evaluation.json, see docs/reference/training-jobs.md."""
 
     split: str = "test"
@@ -47,12 +47,12 @@ class Evaluation(msgspec.Struct, frozen=True):
             raise ValueError("edges needs one number more than residuals")
 
 
-def evaluation(data: bytes) -> Evaluation:
+def evaluation(data: bytes) -> TrainingScores:
     """Any training can write this file, so a malformed one only has a `problem`."""
     try:
-        return decoding.decode(data, Evaluation)
+        return decoding.decode(data, TrainingScores)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        return Evaluation(problem=f"evaluation.json can't be read: {error}")
+        return TrainingScores(problem=f"evaluation.json can't be read: {error}")
 
 
 def curves(log: str) -> list[Curve]:

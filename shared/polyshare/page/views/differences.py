@@ -11,28 +11,28 @@ from itertools import islice
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.changes import Changes
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.operations.reading import content
 from polyshare.operations.reading.fetch_asset import note_read
 
 MOST_FILES, MOST_TEXTS = 20_000, 10
 _LARGEST, _MOST_LINES = 128 * 1024, 2000  # of a text: comparing takes more than quadratic time
-_Files = Mapping[str, tuple[Listed, str]]
+_Files = Mapping[str, tuple[ListedFile, str]]
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class FileDifferences:
     """`changes` is None if there are too many files. `texts` has a unified diff for some of the paths."""
 
     changes: Changes | None
     texts: Mapping[str, list[str]]
 
 
-def difference(ports: Ports, caller: Caller, old: str, new: str, part: str) -> Difference:
+def difference(ports: Ports, caller: Caller, old: str, new: str, part: str) -> FileDifferences:
     """Of one part of two assets. Only a source has `texts`."""
     sides = _files(ports, caller, old, part), _files(ports, caller, new, part)
     if max(map(len, sides)) > MOST_FILES:
-        return Difference(None, {})
+        return FileDifferences(None, {})
     changes = Changes.between(*({path: file.sha256 for path, (file, _) in side.items()} for side in sides))
     paths = [*changes.changed, *changes.added, *changes.removed] if part == "source" else []
     texts = {}
@@ -43,7 +43,7 @@ def difference(ports: Ports, caller: Caller, old: str, new: str, part: str) -> D
     if texts:
         note_read(ports, caller, old)
         note_read(ports, caller, new)
-    return Difference(changes, texts)
+    return FileDifferences(changes, texts)
 
 
 def _files(ports: Ports, caller: Caller, asset: str, part: str) -> _Files:

@@ -13,7 +13,7 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.inheritance import DERIVED
-from polyshare.domain.listing import Listing
+from polyshare.domain.listing import FileList
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, NotFound
@@ -56,7 +56,7 @@ def sizes(ports: Ports, caller: Caller, document: AssetDocument) -> dict[str, in
         return {}
     if LIST in listed:
         data = read_file(ports, caller, document.id, LIST, limit=_LIST)
-        return {file.path: file.size for file in Listing.read(io.BytesIO(data))}
+        return {file.path: file.size for file in FileList.read(io.BytesIO(data))}
     return listed
 
 

@@ -22,7 +22,7 @@ from polyshare.api import AssetDocument
 from polyshare.context import Ports
 from polyshare.data import layout
 from polyshare.data.files.sources import BEGINNING, Source, is_clutter
-from polyshare.data.report import Report
+from polyshare.data.report import ReadingReport
 from polyshare.data.rules import Rules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
@@ -83,7 +83,7 @@ def excerpt(
 
 def _first(sizes: Mapping[str, int], *, is_dataset: bool) -> Source | None:
     files = [Source(path, Path()) for path in sizes if not is_clutter(path)]
-    splits = layout.tables([one for one in files if layout.rank(one) < (3 if is_dataset else 1)], Report())
+    splits = layout.tables([one for one in files if layout.rank(one) < (3 if is_dataset else 1)], ReadingReport())
     archives = [one for one in files if one.suffix == ".zip" and is_dataset]
     return min(splits.get("train") or splits.get("test") or archives, key=layout.rank, default=None)
 

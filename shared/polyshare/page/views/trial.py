@@ -29,7 +29,7 @@ _CERTIFICATE = 16 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class Trial:
+class BrowserTrial:
     """`rows` are examples of the model's input, from a table that the caller can read."""
 
     encoding: Sequence[Feature]  # empty if the model takes no table
@@ -53,7 +53,7 @@ def model_of(document: AssetDocument) -> str | None:
     return "model.onnx" if "model.onnx" in small else next(iter(small), None)
 
 
-def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
+def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial:
     """Raises NotFound if the asset has no ONNX file that a browser can run."""
     if model_of(document) is None:
         raise NotFound(f"it has no ONNX file of up to {show_bytes(LARGEST_MODEL)}: use polyshare run")
@@ -67,7 +67,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> Trial:
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
     refuses_nan = rules.get("refuses_nan", False)
     encoding = encoding or examples.encoding
-    return Trial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding))
+    return BrowserTrial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding))
 
 
 def _missing(rules: Rules, encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:

@@ -19,7 +19,7 @@ _PIPE = 64 * 1024
 _REST = 9  # times the CPU time for collapsing progress bars, so that endless bars use little CPU too
 
 
-class Log:
+class JobLog:
     """Reads from a file descriptor. The file is complete after the log is closed."""
 
     def __init__(self, path: Path, limit: int) -> None:
@@ -34,7 +34,7 @@ class Log:
         self._closed_pause = 0.002
         self.news = False
 
-    def __enter__(self) -> Log:
+    def __enter__(self) -> JobLog:
         self._file = open(self._path, "wb", opener=lambda path, flags: os.open(path, flags, 0o600))
         return self
 

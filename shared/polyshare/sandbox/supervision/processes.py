@@ -18,7 +18,7 @@ _SIGTERM_BIT = 1 << (signal.SIGTERM - 1)
 
 
 @dataclass(frozen=True, slots=True)
-class Sample:
+class ResourceSample:
     """One sample of a job. `memory` sums resident sets, so shared pages count once per process."""
 
     pids: tuple[int, ...] = ()
@@ -27,9 +27,9 @@ class Sample:
     cpu_seconds: float = 0.0
     peak: int = 0
 
-    def then(self, later: Sample) -> Sample:
+    def then(self, later: ResourceSample) -> ResourceSample:
         """The later sample, with the peak and the CPU time so far."""
-        return Sample(
+        return ResourceSample(
             later.pids,
             later.tasks,
             later.memory,
@@ -55,7 +55,7 @@ class Sampler:
     def __init__(self) -> None:
         self._others: set[tuple[str, int]] = set()  # name and inode in /proc: a reused PID has a new inode
 
-    def sample(self, first: int) -> Sample:
+    def sample(self, first: int) -> ResourceSample:
         """Sample `first` and all its descendants."""
         with os.scandir("/proc") as entries:
             listed = {(entry.name, entry.inode()) for entry in entries if entry.name.isdigit()}
@@ -72,7 +72,7 @@ class Sampler:
         rows = [table[pid] for pid in members]
         memory = sum(int(row[21]) for row in rows) * _PAGE
         ticks = sum(int(field) for row in rows for field in row[11:15])  # utime, stime, cutime, cstime
-        return Sample(tuple(members), sum(int(row[17]) for row in rows), memory, ticks / _HERTZ, memory)
+        return ResourceSample(tuple(members), sum(int(row[17]) for row in rows), memory, ticks / _HERTZ, memory)
 
 
 def sigterm_handlers(first: int | None) -> list[int]:

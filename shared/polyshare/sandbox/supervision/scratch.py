@@ -22,7 +22,7 @@ _FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC | os.O_NON
 
 
 @dataclass(frozen=True, slots=True)
-class Usage:
+class DiskUsage:
     """The content of folders. If a limit is exceeded, `over` says which, and the count is incomplete."""
 
     size: int = 0
@@ -65,12 +65,12 @@ class Meter:
         return min(disk.f_bavail * disk.f_frsize for disk in disks), min(disk.f_favail for disk in disks)
 
 
-def measure(folders: Iterable[Path], limits: Limits) -> Usage:
+def measure(folders: Iterable[Path], limits: Limits) -> DiskUsage:
     """Count bytes and entries in folders, up to the limits.
 
     A file counts by its length or its blocks, whichever is larger: sparse files are not free.
     """
-    usage = Usage()
+    usage = DiskUsage()
     for folder in folders:
         try:
             fd = os.open(folder, _FOLDER)
@@ -80,7 +80,7 @@ def measure(folders: Iterable[Path], limits: Limits) -> Usage:
                 os.close(fd)
         except PermissionError as error:  # the job closed one of its folders
             name = Path(error.filename).name
-            return Usage(
+            return DiskUsage(
                 usage.size,
                 usage.files,
                 Verdict("files", f"nobody can look into one of its folders: {name[:100]!r}", False),
@@ -90,14 +90,14 @@ def measure(folders: Iterable[Path], limits: Limits) -> Usage:
     return usage
 
 
-def _below(fd: int, usage: Usage, limits: Limits, depth: int) -> Usage:
+def _below(fd: int, usage: DiskUsage, limits: Limits, depth: int) -> DiskUsage:
     size, files = usage.size, usage.files
     folders = []
     with os.scandir(fd) as entries:
         for entry in entries:
             files += 1
             if files > limits.files:
-                return Usage(size, files, Verdict("files", f"it made more than {limits.files} files and folders"))
+                return DiskUsage(size, files, Verdict("files", f"it made more than {limits.files} files and folders"))
             try:
                 status = entry.stat(follow_symlinks=False)
             except FileNotFoundError:
@@ -106,10 +106,10 @@ def _below(fd: int, usage: Usage, limits: Limits, depth: int) -> Usage:
                 folders.append(entry.name)
             size += max(status.st_size, status.st_blocks * 512)
             if size >= limits.disk_bytes:  # the kernel truncates files at this size
-                return Usage(size, files, Verdict("disk", _too_big(limits)))
+                return DiskUsage(size, files, Verdict("disk", _too_big(limits)))
     for name in folders:
         if depth >= MAX_DEPTH:
-            return Usage(size, files, Verdict("files", f"its folders are nested deeper than {MAX_DEPTH}", False))
+            return DiskUsage(size, files, Verdict("files", f"its folders are nested deeper than {MAX_DEPTH}", False))
         try:
             inner = os.open(name, _FOLDER, dir_fd=fd)
         except FileNotFoundError:
@@ -117,13 +117,13 @@ def _below(fd: int, usage: Usage, limits: Limits, depth: int) -> Usage:
         except NotADirectoryError:
             continue
         try:
-            usage = _below(inner, Usage(size, files), limits, depth + 1)
+            usage = _below(inner, DiskUsage(size, files), limits, depth + 1)
         finally:
             os.close(inner)
         if usage.over:
             return usage
         size, files = usage.size, usage.files
-    return Usage(size, files)
+    return DiskUsage(size, files)
 
 
 def remove(folder: Path) -> None:

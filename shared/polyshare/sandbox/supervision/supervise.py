@@ -22,9 +22,9 @@ from polyshare.sandbox import machine
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Verdict
 from polyshare.sandbox.supervision import scratch
-from polyshare.sandbox.supervision.log import Log, enlarge_pipe
+from polyshare.sandbox.supervision.log import JobLog, enlarge_pipe
 from polyshare.sandbox.supervision.pace import Pace
-from polyshare.sandbox.supervision.processes import Sample, Sampler, shared_memory, sigterm_handlers, terminate
+from polyshare.sandbox.supervision.processes import ResourceSample, Sampler, shared_memory, sigterm_handlers, terminate
 
 _TICK = 0.1  # seconds between cheap checks; see Pace for the others
 _KILL_SECONDS = 20.0  # for killing all processes
@@ -52,7 +52,7 @@ def supervise(
     interruption = _Interruption(watched, limits, cancelled)
     killed_at = next_tail = 0.0
     enlarge_pipe(watched.output)
-    with Log(log, limits.log_bytes) as kept, ThreadPoolExecutor(1) as pool:
+    with JobLog(log, limits.log_bytes) as kept, ThreadPoolExecutor(1) as pool:
         usage = _Usage(watched, limits, pool)
         while watched.process.poll() is None:
             now = time.monotonic() - started
@@ -156,7 +156,7 @@ class _Processes:
     def __init__(self, limits: Limits) -> None:
         self._limits, self._sampler = limits, Sampler()
         self._pace = Pace(limits.memory_bytes, limits.processes, pause=0.5)
-        self.seen = Sample()
+        self.seen = ResourceSample()
 
     def check(self, first: int | None) -> Verdict | None:
         limits, (total, available) = self._limits, machine.memory()

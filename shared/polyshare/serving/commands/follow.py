@@ -15,7 +15,7 @@ from polyshare.cli.output import Output
 from polyshare.cli.units import read_seconds
 
 if TYPE_CHECKING:
-    from polyshare.client.copies import Policy, Registry
+    from polyshare.client.copies import CopiedRegistry, Policy
     from polyshare.client.profile import Profile
 
 _Command = Callable[..., int | None]
@@ -48,12 +48,12 @@ class Follow:
             return profile
         return replace(profile, ledger=trust_root_document(read_trust(self.trust)))
 
-    def registry(self, max_age: float | None, *, onnx: bool) -> Registry:
+    def registry(self, max_age: float | None, *, onnx: bool) -> CopiedRegistry:
         from polyshare.client.connection import Connection
-        from polyshare.client.copies import Registry
+        from polyshare.client.copies import CopiedRegistry
         from polyshare.client.notebook import Logged
 
-        return Registry(Connection(self.profile()), self.policy(max_age), onnx, Logged())
+        return CopiedRegistry(Connection(self.profile()), self.policy(max_age), onnx, Logged())
 
 
 def with_follow(command: _Command) -> _Command:

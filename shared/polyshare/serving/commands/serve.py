@@ -20,7 +20,7 @@ from polyshare.serving.commands.follow import Follow, configure_logs, given, ref
 
 if TYPE_CHECKING:
     from polyshare.client.copies import Copy
-    from polyshare.serving.model import Hardware, Model
+    from polyshare.serving.model import Model, RuntimeOptions
 
 _ON_A_CLUSTER = ("max_age", "interval", "fall_back", "allow_revoked", "provider", "options", "allow_cpu", "threads")
 
@@ -68,12 +68,12 @@ def serve(
     if image is not None:
         _print_service(out, model, image, follow)
         return
-    from polyshare.serving.model import Hardware, is_folder
+    from polyshare.serving.model import RuntimeOptions, is_folder
     from polyshare.serving.server import server
 
     configure_logs(out)
     settings = {name: str(value) for name, value in pairs(options, "--option").items()}
-    hardware = Hardware(provider, settings, allow_cpu, threads)
+    hardware = RuntimeOptions(provider, settings, allow_cpu, threads)
     with server.reserve(host, port) as listener:
         if is_folder(model):
             current = _of_folder(Path(model), follow, hardware)
@@ -82,7 +82,7 @@ def serve(
         server.run(listener, current, os.environ.get("POLYSHARE_SERVE_TOKEN", "").strip())
 
 
-def _of_folder(folder: Path, follow: Follow, hardware: Hardware) -> Callable[[], Model]:
+def _of_folder(folder: Path, follow: Follow, hardware: RuntimeOptions) -> Callable[[], Model]:
     from polyshare.cli.use.trust_root import pinned, read_trust
     from polyshare.serving.model import from_folder
 
@@ -94,7 +94,7 @@ def _of_folder(folder: Path, follow: Follow, hardware: Hardware) -> Callable[[],
 
 
 def _follow(
-    ref: str, max_age: int | None, follow: Follow, hardware: Hardware, folder: Path | None
+    ref: str, max_age: int | None, follow: Follow, hardware: RuntimeOptions, folder: Path | None
 ) -> Callable[[], Model]:
     """Load the first version, and follow the reference in a thread."""
     from polyshare.client.proofs.memory import state_folder
@@ -109,7 +109,7 @@ def _follow(
     return follower.current
 
 
-def _tried(copy: Copy, hardware: Hardware) -> Model:
+def _tried(copy: Copy, hardware: RuntimeOptions) -> Model:
     from polyshare.serving.model import Model
 
     model = Model(copy, hardware)

@@ -17,7 +17,7 @@ from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, Unau
 from polyshare.inference import Refused
 from polyshare.serving.model import Model
 from polyshare.serving.server import open_inference, openapi, predictions
-from polyshare.serving.server.call import LARGEST_BODY, Call, as_json
+from polyshare.serving.server.call import LARGEST_BODY, ModelCall, as_json
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.problems import problem
@@ -25,7 +25,7 @@ from polyshare.web.request import read_body, route_path
 from polyshare.web.request_log import RequestLog, observed
 from polyshare.web.threads import in_thread
 
-Handler = Callable[[Call], Response]
+Handler = Callable[[ModelCall], Response]
 
 _MODEL = "/v2/models/{name}"
 _MODEL_PATH = re.compile(r"/v2/models/(?P<name>.+?)(/versions/(?P<version>[^/]+))?(?P<action>/ready|/infer)?")
@@ -128,7 +128,7 @@ async def _body(request: Request) -> bytes:
 async def _run(handler: Handler, request: Request, model: Model, body: bytes) -> Response:
     """A few rows take less time than the change to a thread."""
     query = dict(request.query_params) if request.scope["query_string"] else {}
-    call = Call(model, request.headers, query, body)
+    call = ModelCall(model, request.headers, query, body)
     is_quick = not body or (model.predictor.takes == "rows" and len(body) <= _LARGEST_QUICK_BODY)
     if is_quick:
         return handler(call)

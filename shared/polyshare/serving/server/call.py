@@ -19,7 +19,7 @@ MOST_ROWS = 100_000
 
 
 @dataclass(frozen=True, slots=True)
-class Call:
+class ModelCall:
     model: Model
     headers: Mapping[str, str]
     query: Mapping[str, str]

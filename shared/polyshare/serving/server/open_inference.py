@@ -17,7 +17,7 @@ from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.inference import Tensor
 from polyshare.serving.model import Model
 from polyshare.serving.server import tensors
-from polyshare.serving.server.call import Call, as_json, limited, read_json
+from polyshare.serving.server.call import ModelCall, as_json, limited, read_json
 from polyshare.web.problems import retry_headers
 
 _JSON_LENGTH = "inference-header-content-length"
@@ -29,7 +29,7 @@ class _Output(msgspec.Struct):
 
 
 class _Request(msgspec.Struct):
-    inputs: list[tensors.Input]
+    inputs: list[tensors.RequestTensor]
     id: str | None = None
     outputs: list[_Output] | None = None
 
@@ -47,21 +47,21 @@ def check_name(model: Model, name: str, version: str | None) -> None:
         raise NotFound(f"this server has only the model {own_name}, in version {own_version}")
 
 
-def describe_server(call: Call) -> Response:
+def describe_server(call: ModelCall) -> Response:
     return as_json({"name": "polyshare", "version": package_version("polyshare"), "extensions": []})
 
 
-def describe_model(call: Call) -> Response:
+def describe_model(call: ModelCall) -> Response:
     name, version = _name_and_version(call.model)
     signature = {"inputs": _described(_inputs(call.model)), "outputs": _described(call.model.predictor.outputs)}
     return as_json({"name": name, "versions": [version], "platform": "onnxruntime_onnx", **signature})
 
 
-def model_is_ready(call: Call) -> Response:
+def model_is_ready(call: ModelCall) -> Response:
     return as_json({"name": _name_and_version(call.model)[0], "ready": True})
 
 
-def infer(call: Call) -> Response:
+def infer(call: ModelCall) -> Response:
     model = call.model
     asked, arrays = _read(call.body, call.headers.get(_JSON_LENGTH, str(len(call.body))))
     answers = limited(model.predictor.predict(_data(model, arrays)))

@@ -7,7 +7,7 @@ from typing import Any
 from starlette.responses import Response
 
 from polyshare.serving.model import Model
-from polyshare.serving.server.call import LARGEST_BODY, MOST_ROWS, Call, as_json
+from polyshare.serving.server.call import LARGEST_BODY, MOST_ROWS, ModelCall, as_json
 from polyshare.serving.server.predictions import JSON, SUFFIXES
 
 _TEXT, _OBJECT = {"type": "string"}, {"type": "object"}
@@ -30,7 +30,7 @@ _ERRORS = {
 }
 
 
-def serve(call: Call) -> Response:
+def serve(call: ModelCall) -> Response:
     bodies = {JSON: {"schema": _input(call.model)}} | {media_type: {"schema": _TEXT} for media_type in SUFFIXES}
     paths = {
         "/predict": {"post": _operation("Predict. A CloudEvent gets a CloudEvent as its answer.", _ANSWER, bodies)},

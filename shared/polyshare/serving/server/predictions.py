@@ -17,7 +17,7 @@ from polyshare import events
 from polyshare.errors import Invalid
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
-from polyshare.serving.server.call import Call, as_json, limited, read_json
+from polyshare.serving.server.call import ModelCall, as_json, limited, read_json
 
 JSON = "application/json"
 PREDICTED = "polyshare.model.predicted"  # the type of the events that answer
@@ -32,19 +32,19 @@ SUFFIXES = {  # of files by media type, besides images and sounds
 _COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"PAR1\x15")  # the first bytes of gzip, zip and Parquet
 
 
-def describe(call: Call) -> Response:
+def describe(call: ModelCall) -> Response:
     model = call.model
     signature = {"takes": model.predictor.takes, "columns": model.columns, "classes": model.classes}
     return as_json(_identity(model) | signature)
 
 
-def predict(call: Call) -> Response:
+def predict(call: ModelCall) -> Response:
     if events.is_event(call.headers):
         return _answer_event(call)
     return as_json(_document(call.model, _answers(call, call.headers.get("content-type", JSON), call.body)))
 
 
-def _answers(call: Call, content_type: str, body: bytes) -> Answers:
+def _answers(call: ModelCall, content_type: str, body: bytes) -> Answers:
     media_type = content_type.partition(";")[0].strip().lower()
     if media_type == JSON or media_type.endswith("+json"):
         return call.model.predictor.predict(read_json(body), call.query)
@@ -66,7 +66,7 @@ def _document(model: Model, answers: Answers) -> dict[str, Any]:
     return _identity(model) | {"predictions": limited(answers).records(), "notices": answers.notices}
 
 
-def _answer_event(call: Call) -> Response:
+def _answer_event(call: ModelCall) -> Response:
     """The answer has the mode of the event, binary or structured."""
     is_structured = call.headers.get("content-type", "").startswith("application/cloudevents")
     event = _read_event(call, is_structured)
@@ -80,7 +80,7 @@ def _answer_event(call: Call) -> Response:
     return Response(body, headers=headers)
 
 
-def _answers_to_event(call: Call, event: CloudEvent) -> Answers:
+def _answers_to_event(call: ModelCall, event: CloudEvent) -> Answers:
     content_type = str(event.get("datacontenttype") or JSON)
     if isinstance(event.data, bytes):
         return _answers(call, content_type, event.data)
@@ -89,7 +89,7 @@ def _answers_to_event(call: Call, event: CloudEvent) -> Answers:
     return call.model.predictor.predict(event.data, call.query)
 
 
-def _read_event(call: Call, is_structured: bool) -> CloudEvent:
+def _read_event(call: ModelCall, is_structured: bool) -> CloudEvent:
     """In binary mode, its data are the body. In structured mode, they are bytes only if they were in Base64."""
     try:
         if is_structured:

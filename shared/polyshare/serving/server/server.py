@@ -15,7 +15,7 @@ from polyshare.errors import Conflict
 from polyshare.serving.model import Model
 from polyshare.serving.server.app import Application
 from polyshare.telemetry.opentelemetry import Telemetry
-from polyshare.web.connection import Connection
+from polyshare.web.connection import LimitedProtocol
 
 _MOST_CONNECTIONS = 256  # each can hold a body
 _SHUTDOWN_SECONDS = 25  # by default, Kubernetes kills a container after 30
@@ -43,7 +43,7 @@ def run(listener: socket.socket, current: Callable[[], Model], token: str) -> No
     telemetry = Telemetry(os.environ)
     config = uvicorn.Config(
         Application(current, token, telemetry),
-        http=Connection,
+        http=LimitedProtocol,
         ws="none",
         lifespan="off",
         log_config=None,

@@ -28,7 +28,7 @@ class _Parameters(msgspec.Struct):
     binary_data_size: _Size | None = None
 
 
-class Input(msgspec.Struct):
+class RequestTensor(msgspec.Struct):
     name: str
     shape: Annotated[list[_Size], msgspec.Meta(max_length=8)]
     datatype: str
@@ -41,7 +41,7 @@ def datatype_of(dtype: str) -> str:
     return _DATATYPES.get(dtype, TEXT)
 
 
-def read(tensor: Input, binary: BytesIO) -> np.ndarray:
+def read(tensor: RequestTensor, binary: BytesIO) -> np.ndarray:
     """The values of an input, from its JSON or from the next bytes after that. Raises Invalid."""
     name = f"input {tensor.name[:100]!r}"
     if tensor.datatype not in DTYPES:

@@ -25,7 +25,7 @@ import msgspec
 
 from polyshare.domain import decoding
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
-from polyshare.ports import Bucket, Head, Listed
+from polyshare.ports import Bucket, Head, StoredObject
 from polyshare.stack.layout import Layout, read_json
 
 INDEX, INDEX_COPY, LOCK, OBJECTS = "backup.json", "backup.copy.json", "backup.lock", "objects"
@@ -33,7 +33,7 @@ STATE = "registry"  # the name of the state's folder up to format 3, and its beg
 _LAST_CHARACTER = chr(0x10FFFF)
 
 
-class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
+class BackupFile(msgspec.Struct, frozen=True, omit_defaults=True):
     """A file of a backup."""
 
     path: str  # in the backup's folder
@@ -54,10 +54,10 @@ class Index(msgspec.Struct, frozen=True):
     registry: str  # the address of its contract
     time: float  # Unix seconds
     state: str  # the name of the folder with the ledger, the keys and the database
-    files: list[Copy]  # in that folder
-    objects: dict[Bucket, dict[str, Copy]]  # by key
+    files: list[BackupFile]  # in that folder
+    objects: dict[Bucket, dict[str, BackupFile]]  # by key
 
-    def copies(self) -> Iterator[Copy]:
+    def copies(self) -> Iterator[BackupFile]:
         yield from self.files
         for bucket in self.objects.values():
             yield from bucket.values()
@@ -92,11 +92,11 @@ class Backup:
             return Head(self._path(bucket, key).stat().st_size, "", None)
         return None
 
-    def list(self, bucket: Bucket, prefix: str = "") -> Iterator[Listed]:
+    def list(self, bucket: Bucket, prefix: str = "") -> Iterator[StoredObject]:
         keys = self._sorted_keys[bucket]
         for key in keys[bisect_left(keys, prefix) : bisect_left(keys, prefix + _LAST_CHARACTER)]:
             copy = self.index.objects[bucket][key]
-            yield Listed(key, copy.size, copy.etag, copy.modified)
+            yield StoredObject(key, copy.size, copy.etag, copy.modified)
 
     def get(self, bucket: Bucket, key: str) -> bytes:
         return self._path(bucket, key).read_bytes()
@@ -120,7 +120,7 @@ class Backup:
         return self.folder / copy.path
 
 
-def copy_damage(folder: Path, copy: Copy) -> str | None:
+def copy_damage(folder: Path, copy: BackupFile) -> str | None:
     """What is wrong with a file, according to the index."""
     try:
         size = (folder / copy.path).stat().st_size
@@ -173,11 +173,11 @@ def locked(folder: Path, *, writing: bool) -> Iterator[None]:
 
 
 def _index_of_format_3(folder: Path) -> Index:
-    def copy_of(path: Path) -> Copy:
+    def copy_of(path: Path) -> BackupFile:
         status = path.stat()
-        return Copy(path.relative_to(folder).as_posix(), status.st_size, modified=status.st_mtime)
+        return BackupFile(path.relative_to(folder).as_posix(), status.st_size, modified=status.st_mtime)
 
-    def objects_of(bucket: Path) -> dict[str, Copy]:
+    def objects_of(bucket: Path) -> dict[str, BackupFile]:
         paths = (path for path in files_below(bucket) if path.parent != bucket)  # each key has a folder; drafts don't
         return {path.relative_to(bucket).as_posix(): copy_of(path) for path in paths}
 

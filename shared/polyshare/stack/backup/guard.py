@@ -11,7 +11,7 @@ from polyshare.errors import Conflict
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ports import Bucket
 from polyshare.stack.backup.folder import INDEX, LOCK, OBJECTS, Backup, state_folders
-from polyshare.stack.backup.journal import Entry, query, read_entries
+from polyshare.stack.backup.journal import AssetJournal, query, read_entries
 
 _PIECE = 1024 * 1024
 _NEWEST_AUDIT = 'SELECT at, subject, action FROM audit ORDER BY "row" DESC LIMIT 1'
@@ -33,13 +33,13 @@ def check_same_registry(folder: Path, old: Backup | None, registry: str) -> None
         raise Conflict(f"{folder} has the backup of another registry ({owner}), which you may want to restore")
 
 
-def check_not_newer(old: Backup, new: Backup, entries: dict[str, Entry]) -> None:
+def check_not_newer(old: Backup, new: Backup, entries: dict[str, AssetJournal]) -> None:
     """Raises Conflict if the new backup, whose journal has these entries, lacks a part of the old one."""
     if losses := list(_losses(old, new, entries)):
         raise Conflict(f"{old.folder} has a newer state of this registry, with {'; '.join(losses)}")
 
 
-def _losses(old: Backup, new: Backup, entries: dict[str, Entry]) -> Iterator[str]:
+def _losses(old: Backup, new: Backup, entries: dict[str, AssetJournal]) -> Iterator[str]:
     gone = old.index.objects[Bucket.JOURNAL].keys() - new.index.objects[Bucket.JOURNAL].keys()
     erased = {asset for asset, entry in entries.items() if entry.is_erased}  # an erasure deletes the changes
     if affected := {key.partition("/")[0] for key in gone} - erased:

@@ -17,7 +17,7 @@ from polyshare.context import Ports
 from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.embedded import node
-from polyshare.operations.recovery.check import Checked, Damage, check
+from polyshare.operations.recovery.check import CheckTally, Damage, check
 from polyshare.operations.recovery.rebuild import rebuild_from
 from polyshare.ports import Bucket, Store
 from polyshare.settings import Settings
@@ -51,7 +51,7 @@ def open_backup(folder: Path) -> Backup:
 
 
 def inspect(
-    backup: Backup, checked: Checked, progress: Progress, on_step: Callable[[], None] = lambda: None
+    backup: Backup, checked: CheckTally, progress: Progress, on_step: Callable[[], None] = lambda: None
 ) -> tuple[Backup, list[Damage]]:
     """The intact part of a backup, and all damage. The other arguments are those of `check`. Changes nothing."""
     backup, damage = _check_files(backup)

@@ -28,7 +28,7 @@ _REGISTERED = """
 
 
 @dataclass(slots=True)
-class Entry:
+class AssetJournal:
     """The journal of one asset."""
 
     registration: dict[str, Any] = field(default_factory=dict)
@@ -53,9 +53,9 @@ class Entry:
         return [*parents, *filter(None, [self.registration["supersedes"]])]
 
 
-def read_entries(backup: Backup) -> dict[str, Entry]:
+def read_entries(backup: Backup) -> dict[str, AssetJournal]:
     """By asset. Objects that can't be read are left out: `gaps` reports their assets."""
-    entries: dict[str, Entry] = defaultdict(Entry)
+    entries: dict[str, AssetJournal] = defaultdict(AssetJournal)
     for key in sorted(backup.index.objects[Bucket.JOURNAL]):
         asset, _, name = key.partition("/")
         document = read_document(backup, key)
@@ -78,7 +78,7 @@ def read_document(backup: Backup, key: str) -> dict[str, Any] | None:
     return None
 
 
-def gaps(database: Path, entries: dict[str, Entry]) -> Iterator[Damage]:
+def gaps(database: Path, entries: dict[str, AssetJournal]) -> Iterator[Damage]:
     """What a database that was saved before the journal knows, and the journal lacks."""
     try:
         rows = query(database, _REGISTERED)

@@ -16,8 +16,8 @@ from msgspec.structs import replace
 from polyshare.errors import NotFound
 from polyshare.operations.uploads.blobs import parts_key
 from polyshare.operations.uploads.damage import Blob, pieces, read_damage
-from polyshare.ports import Bucket, Listed, Store
-from polyshare.stack.backup.folder import OBJECTS, Backup, Copy, Index, copy_damage, stamp_of
+from polyshare.ports import Bucket, Store, StoredObject
+from polyshare.stack.backup.folder import OBJECTS, Backup, BackupFile, Index, copy_damage, stamp_of
 
 _THREADS = 8
 
@@ -25,7 +25,7 @@ _THREADS = 8
 class Copier:
     """Copies what the folder doesn't have yet. `known` are the copies in the previous backup, by bucket and key."""
 
-    def __init__(self, store: Store, folder: Path, known: Mapping[Bucket, Mapping[str, Copy]]) -> None:
+    def __init__(self, store: Store, folder: Path, known: Mapping[Bucket, Mapping[str, BackupFile]]) -> None:
         self._store, self._folder = store, folder
         self._known = {bucket: dict(known.get(bucket, {})) for bucket in Bucket}
         self._written: list[int] = []  # sizes; threads append to it
@@ -34,7 +34,7 @@ class Copier:
     def copied_bytes(self) -> int:
         return sum(self._written)
 
-    def copy_bucket(self, bucket: Bucket, prefix: str = "") -> dict[str, Copy]:
+    def copy_bucket(self, bucket: Bucket, prefix: str = "") -> dict[str, BackupFile]:
         """Copy objects of the journal or the inbox; returns their copies by key."""
         listing = list(self._store.list(bucket, prefix))
         with ThreadPoolExecutor(_THREADS) as threads:
@@ -43,7 +43,7 @@ class Copier:
         self._known[bucket] |= found
         return found
 
-    def copy_blobs(self, blobs: Iterable[Blob]) -> tuple[dict[str, Copy], dict[str, str]]:
+    def copy_blobs(self, blobs: Iterable[Blob]) -> tuple[dict[str, BackupFile], dict[str, str]]:
         """Returns the copies by key, and the problem of each blob that is intact neither here nor in the store."""
         wanted = list(blobs)
         with ThreadPoolExecutor(_THREADS) as threads:
@@ -53,7 +53,7 @@ class Copier:
         self._known[Bucket.BLOBS] |= copies
         return copies, problems
 
-    def _copy_object(self, bucket: Bucket, listed: Listed) -> Copy | None:
+    def _copy_object(self, bucket: Bucket, listed: StoredObject) -> BackupFile | None:
         """None if the object was deleted meanwhile."""
         known = self._known[bucket].get(listed.key)
         if known and (known.size, known.modified, known.etag) == (listed.size, listed.modified, listed.etag):
@@ -70,7 +70,7 @@ class Copier:
                 self._keep(file, path)
         except NotFound:
             return None
-        return Copy(path, size, whole.hexdigest(), listed.modified, listed.etag, stamp_of(self._folder / path))
+        return BackupFile(path, size, whole.hexdigest(), listed.modified, listed.etag, stamp_of(self._folder / path))
 
     def _copy_blob(self, blob: Blob) -> str | None:
         if self._has_intact(blob):
@@ -93,10 +93,10 @@ class Copier:
         as_store = Backup(self._folder, Index("", 0.0, "", [], {Bucket.BLOBS: here}))
         return read_damage(cast("Store", as_store), blob) is None
 
-    def _stamped(self, key: str) -> Copy:
+    def _stamped(self, key: str) -> BackupFile:
         path = self._folder / _path_of(key)
         size = path.stat().st_size if path.exists() else 0
-        return Copy(_path_of(key), size, stamp=stamp_of(path))
+        return BackupFile(_path_of(key), size, stamp=stamp_of(path))
 
     @contextmanager
     def _draft(self, bucket: Bucket) -> Iterator[BinaryIO]:

@@ -15,7 +15,7 @@ from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Mismatch
 from polyshare.ledger.embedded.log import Standing
 from polyshare.ledger.embedded.node import NodeFolder
-from polyshare.operations.recovery.check import Checked, Damage
+from polyshare.operations.recovery.check import CheckTally, Damage
 from polyshare.operations.uploads.damage import mark
 from polyshare.ports import Bucket
 from polyshare.settings import Settings
@@ -48,7 +48,7 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
     os.umask(0o077)
     with locked(folder, writing=False):
         say("checking the backup")
-        backup, damage = inspect(open_backup(folder), Checked(), Silent())
+        backup, damage = inspect(open_backup(folder), CheckTally(), Silent())
         _refuse_damage(damage, allow_damaged)
         shutil.rmtree(draft.data, ignore_errors=True)
         shutil.copytree(backup.state.data, draft.data)

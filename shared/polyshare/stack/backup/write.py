@@ -28,7 +28,7 @@ from polyshare.stack.backup.folder import (
     OBJECTS,
     STATE,
     Backup,
-    Copy,
+    BackupFile,
     Index,
     files_below,
     locked,
@@ -36,7 +36,7 @@ from polyshare.stack.backup.folder import (
     state_folders,
 )
 from polyshare.stack.backup.inspect import listed
-from polyshare.stack.backup.journal import Entry, gaps, read_entries
+from polyshare.stack.backup.journal import AssetJournal, gaps, read_entries
 from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.state import copy_state, ledger_position
 from polyshare.stack.embedded.opened import opened
@@ -127,7 +127,7 @@ class _Writer:
                 raise Conflict(f"{problem}. The previous one is intact; run this again to continue") from error
             raise
 
-    def _quiet_snapshot(self) -> tuple[Backup, dict[str, Entry]]:
+    def _quiet_snapshot(self) -> tuple[Backup, dict[str, AssetJournal]]:
         """If possible, one whose ledger has all records of its journal. A restore then writes no record again."""
         for _ in range(_ATTEMPTS - 1):
             position = ledger_position(self._layout)
@@ -138,13 +138,13 @@ class _Writer:
             time.sleep(_ANCHOR_SECONDS)
         return self._snapshot()
 
-    def _snapshot(self) -> tuple[Backup, dict[str, Entry]]:
+    def _snapshot(self) -> tuple[Backup, dict[str, AssetJournal]]:
         """Copy the state and then the journal, which decides what the backup has."""
         began = time.time()
         shutil.rmtree(self._state.data, ignore_errors=True)  # of an earlier attempt
         copy_state(self._ports, self._layout, self._state)
         files = [
-            Copy(path.relative_to(self._folder).as_posix(), path.stat().st_size, sha256_of(path))
+            BackupFile(path.relative_to(self._folder).as_posix(), path.stat().st_size, sha256_of(path))
             for path in files_below(self._state.data)
         ]
         journal = self.copier.copy_bucket(Bucket.JOURNAL)
@@ -158,7 +158,7 @@ class _Writer:
             entries, asked = read_entries(new), asked | missing
         return new, entries
 
-    def _copy_blobs(self, new: Backup, entries: dict[str, Entry]) -> list[Damage]:
+    def _copy_blobs(self, new: Backup, entries: dict[str, AssetJournal]) -> list[Damage]:
         files = [(entry, file) for entry in entries.values() for file in entry.files]
         new.index.objects[Bucket.BLOBS], problems = self.copier.copy_blobs({Blob.of(file) for _, file in files})
         return [

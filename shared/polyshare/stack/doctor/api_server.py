@@ -16,7 +16,7 @@ _ENDPOINT_SLICES = kind("discovery.k8s.io/v1", "endpointslices")
 
 
 @dataclass(frozen=True, slots=True)
-class Address:
+class SocketAddress:
     """An IP address and a TCP port."""
 
     ip: str
@@ -41,30 +41,30 @@ def check_steps_policy(jobs: KubernetesApi) -> Finding:
     return Finding(what, True, f"allows the API server at {listed(current)}")
 
 
-def endpoints(cluster: KubernetesApi) -> list[Address]:
+def endpoints(cluster: KubernetesApi) -> list[SocketAddress]:
     """The addresses behind the Service `kubernetes`. Raises Unavailable if there are none."""
-    found: list[Address] = []
+    found: list[SocketAddress] = []
     for part in cluster.at("default").list(_ENDPOINT_SLICES, "kubernetes.io/service-name=kubernetes"):
         for endpoint in part.get("endpoints") or ():
-            found += [Address(ip, port["port"]) for ip in endpoint["addresses"] for port in part["ports"]]
+            found += [SocketAddress(ip, port["port"]) for ip in endpoint["addresses"] for port in part["ports"]]
     if not found:
         raise Unavailable("the Service default/kubernetes has no endpoints")
     return found
 
 
-def cluster_ip(cluster: KubernetesApi) -> Address:
+def cluster_ip(cluster: KubernetesApi) -> SocketAddress:
     """The address to which pods connect. Raises Unavailable if the Service is missing."""
     service = cluster.at("default").get(SERVICES, "kubernetes")
     if service is None:
         raise Unavailable("the Service default/kubernetes does not exist")
-    return Address(service["spec"]["clusterIP"], service["spec"]["ports"][0]["port"])
+    return SocketAddress(service["spec"]["clusterIP"], service["spec"]["ports"][0]["port"])
 
 
-def listed(addresses: list[Address]) -> str:
+def listed(addresses: list[SocketAddress]) -> str:
     return ", ".join(map(str, addresses))
 
 
-def allows(policy: Object, address: Address) -> bool:
+def allows(policy: Object, address: SocketAddress) -> bool:
     """Whether an egress rule allows TCP to an address that belongs to no pod."""
     rules = policy["spec"].get("egress") or ()
     return any(_allows_ip(rule, address.ip) and _allows_port(rule, address.port) for rule in rules)

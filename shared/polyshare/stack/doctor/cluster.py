@@ -12,7 +12,7 @@ from polyshare import events
 from polyshare.jobs.argo.kubernetes import PODS, SECRETS, AccountRefused, KubernetesApi, Object, kind
 from polyshare.stack.doctor.api_server import check_steps_policy
 from polyshare.stack.doctor.attempt import attempt
-from polyshare.stack.doctor.cluster_access import Seen, deployed_functions, environ
+from polyshare.stack.doctor.cluster_access import EarlierResults, deployed_functions, environ
 from polyshare.stack.doctor.cluster_controllers import controllers, kinds
 from polyshare.stack.doctor.cluster_gpus import NODES, describe_gpus
 from polyshare.stack.doctor.cluster_state import buckets, database, ledger
@@ -20,7 +20,7 @@ from polyshare.stack.doctor.forward import readiness
 from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 
-Check = Callable[[Seen], Iterator[Finding]]
+Check = Callable[[EarlierResults], Iterator[Finding]]
 _REVISIONS = kind("serving.knative.dev/v1", "revisions")
 _BROKERS = kind("eventing.knative.dev/v1", "brokers")
 _TRIGGERS = kind("eventing.knative.dev/v1", "triggers")
@@ -41,7 +41,7 @@ _WAITING = {  # why a container does not start → what to do
 
 def examine_deployment(cluster: KubernetesApi) -> list[Finding]:
     """All checks, foundations first. Raises nothing: a check that fails is a finding."""
-    seen = Seen(cluster)
+    seen = EarlierResults(cluster)
     foundations: list[Check] = [kinds, controllers, _functions, _broker, _triggers, _timer, _templates]
     findings: list[Finding] = []
     for check in [*foundations, _api_server, _gpus, _pods, database, buckets, ledger]:
@@ -56,7 +56,7 @@ def is_deployed(cluster: KubernetesApi) -> bool:
     return bool(cluster.list(PODS, "app.kubernetes.io/part-of=polyshare", metadata=True))
 
 
-def _functions(seen: Seen) -> Iterator[Finding]:
+def _functions(seen: EarlierResults) -> Iterator[Finding]:
     seen.pods = [pod for pod in seen.cluster.list(PODS) if "deletionTimestamp" not in pod["metadata"]]
     seen.services = deployed_functions(seen.cluster)
     revisions = {r["metadata"]["name"]: r for r in seen.cluster.list(_REVISIONS)}
@@ -68,7 +68,7 @@ def _functions(seen: Seen) -> Iterator[Finding]:
             yield _function(seen, function, seen.services[function], revisions)
 
 
-def _function(seen: Seen, function: str, service: Object, revisions: Mapping[str, Object]) -> Finding:
+def _function(seen: EarlierResults, function: str, service: Object, revisions: Mapping[str, Object]) -> Finding:
     name, status = service["metadata"]["name"], service.get("status") or {}
     newest, ready = status.get("latestCreatedRevisionName", ""), status.get("latestReadyRevisionName")
     pods = [pod for pod in seen.pods if pod["metadata"].get("labels", {}).get(_REVISION) == newest]
@@ -84,7 +84,7 @@ def _function(seen: Seen, function: str, service: Object, revisions: Mapping[str
     return Finding(f"function {function}", False, f"service {name}: {why}", advice)
 
 
-def _fault_of_pods(seen: Seen, pods: Sequence[Object], log: str) -> tuple[str, str] | None:
+def _fault_of_pods(seen: EarlierResults, pods: Sequence[Object], log: str) -> tuple[str, str] | None:
     """Why a function's pod is not ready, and the remedy. `log` is the command that prints its log."""
     for pod in pods:
         if waits := _waits_for(seen, pod):
@@ -96,7 +96,9 @@ def _fault_of_pods(seen: Seen, pods: Sequence[Object], log: str) -> tuple[str, s
     return None
 
 
-def _fault_of_service(seen: Seen, service: Object, revision: Object | None, log: str) -> tuple[str, str] | None:
+def _fault_of_service(
+    seen: EarlierResults, service: Object, revision: Object | None, log: str
+) -> tuple[str, str] | None:
     """Why a service or its newest revision is not ready, and the remedy."""
     unready = _unready(service)
     if not unready:
@@ -113,7 +115,7 @@ def _fault_of_service(seen: Seen, service: Object, revision: Object | None, log:
     return why, log
 
 
-def _broker(seen: Seen) -> Iterator[Finding]:
+def _broker(seen: EarlierResults) -> Iterator[Finding]:
     brokers = seen.cluster.list(_BROKERS)
     if not brokers:
         yield Finding("broker", False, "does not exist", "apply the Terraform module")
@@ -122,7 +124,7 @@ def _broker(seen: Seen) -> Iterator[Finding]:
         yield _ready(f"broker {broker['metadata']['name']}", broker, advice)
 
 
-def _triggers(seen: Seen) -> Iterator[Finding]:
+def _triggers(seen: EarlierResults) -> Iterator[Finding]:
     triggers = seen.cluster.list(_TRIGGERS)
     for event, subscribers in events.ROUTES.items():
         for function in subscribers:
@@ -135,7 +137,7 @@ def _triggers(seen: Seen) -> Iterator[Finding]:
                 yield Finding(name, False, "does not exist", advice)
 
 
-def _timer(seen: Seen) -> Iterator[Finding]:
+def _timer(seen: EarlierResults) -> Iterator[Finding]:
     sources = seen.cluster.list(_TIMERS)
     mine = [source for source in sources if _leads_to(source["spec"].get("sink") or {}, seen, "sweep")]
     brokered = [
@@ -147,7 +149,7 @@ def _timer(seen: Seen) -> Iterator[Finding]:
         yield _ready("timer of sweep", source, "check Knative Eventing's deployment pingsource-mt-adapter")
 
 
-def _templates(seen: Seen) -> Iterator[Finding]:
+def _templates(seen: EarlierResults) -> Iterator[Finding]:
     namespace = _jobs_namespace(seen)
     names = {template["metadata"]["name"] for template in seen.cluster.at(namespace).list(_WORKFLOW_TEMPLATES)}
     for name in _TEMPLATES:
@@ -157,14 +159,14 @@ def _templates(seen: Seen) -> Iterator[Finding]:
         )
 
 
-def _api_server(seen: Seen) -> Iterator[Finding]:
+def _api_server(seen: EarlierResults) -> Iterator[Finding]:
     try:
         yield check_steps_policy(seen.cluster.at(_jobs_namespace(seen)))
     except AccountRefused as error:
         yield _skipped("NetworkPolicy steps", error)
 
 
-def _gpus(seen: Seen) -> Iterator[Finding]:
+def _gpus(seen: EarlierResults) -> Iterator[Finding]:
     try:
         yield from describe_gpus(seen.cluster.list(NODES))
     except AccountRefused as error:
@@ -176,11 +178,11 @@ def _skipped(what: str, error: AccountRefused) -> Finding:
     return Finding(what, True, f"not checked: {error.message}", "give the account this right", warning=True)
 
 
-def _jobs_namespace(seen: Seen) -> str:
+def _jobs_namespace(seen: EarlierResults) -> str:
     return environ(seen.services.get("run_job", {})).get("POLYSHARE_RUNNER_NAMESPACE") or seen.cluster.namespace
 
 
-def _pods(seen: Seen) -> Iterator[Finding]:
+def _pods(seen: EarlierResults) -> Iterator[Finding]:
     """Pods that are not functions: ledger nodes, database, store."""
     for pod in seen.pods:
         labels = pod["metadata"].get("labels") or {}
@@ -193,7 +195,7 @@ def _pods(seen: Seen) -> Iterator[Finding]:
         yield _pod(seen, pod)
 
 
-def _pod(seen: Seen, pod: Object) -> Finding:
+def _pod(seen: EarlierResults, pod: Object) -> Finding:
     name, status = pod["metadata"]["name"], pod["status"]
     why = f"is {status.get('phase', 'unknown')}, and not ready"
     advice = f"kubectl -n {seen.cluster.namespace} describe pod {name}"
@@ -226,7 +228,7 @@ def _missed_deadline(revision: Object) -> bool:
     return any(condition.get("reason") == "ProgressDeadlineExceeded" for condition in conditions)
 
 
-def _waits_for(seen: Seen, pod: Object) -> str | None:
+def _waits_for(seen: EarlierResults, pod: Object) -> str | None:
     """The reason that a running function gives for not being ready."""
     statuses = pod["status"].get("containerStatuses") or ()
     if all(status["ready"] for status in statuses):
@@ -246,7 +248,7 @@ def _port_of(pod: Object, container: str) -> int:
     return _DEFAULT_PORT
 
 
-def _missing_secret(seen: Seen, service: Object) -> str | None:
+def _missing_secret(seen: EarlierResults, service: Object) -> str | None:
     """A Secret that a service mounts and that does not exist."""
     for volume in service["spec"]["template"]["spec"].get("volumes") or ():
         secret = volume.get("secret") or {}
@@ -276,6 +278,6 @@ def _selects(trigger: Object, event: str) -> bool:
     return ((trigger["spec"].get("filter") or {}).get("attributes") or {}).get("type", "") in ("", event)
 
 
-def _leads_to(destination: Object, seen: Seen, function: str) -> bool:
+def _leads_to(destination: Object, seen: EarlierResults, function: str) -> bool:
     service = seen.services.get(function)
     return service is not None and (destination.get("ref") or {}).get("name") == service["metadata"]["name"]

@@ -26,7 +26,7 @@ _FORWARDED = "127.0.0.1"
 
 
 @dataclass
-class Seen:
+class EarlierResults:
     """Results of earlier checks that later checks use."""
 
     cluster: KubernetesApi
@@ -41,7 +41,7 @@ def deployed_functions(cluster: KubernetesApi) -> dict[str, Object]:
 
 
 @contextmanager
-def cluster_ports(seen: Seen) -> Iterator[Ports]:
+def cluster_ports(seen: EarlierResults) -> Iterator[Ports]:
     """Ports with the catalogue, the store and the ledger. Raises NotFound, Unavailable."""
     settings = settings_of(seen)
     with ExitStack() as reached:
@@ -57,7 +57,7 @@ def cluster_ports(seen: Seen) -> Iterator[Ports]:
 
 
 @contextmanager
-def database_url(seen: Seen) -> Iterator[str]:
+def database_url(seen: EarlierResults) -> Iterator[str]:
     """With the password."""
     url = sa.make_url(settings_of(seen).database)
     named = str(url.query.get("password_file") or "")
@@ -68,7 +68,7 @@ def database_url(seen: Seen) -> Iterator[str]:
 
 
 @contextmanager
-def reached_store(seen: Seen) -> Iterator[S3Store]:
+def reached_store(seen: EarlierResults) -> Iterator[S3Store]:
     settings = settings_of(seen)
     files = settings.s3_access_key_file, settings.s3_secret_key_file
     # Functions with an IAM role have no keys: boto3 then uses the operator's own credentials.
@@ -85,7 +85,7 @@ def reached_store(seen: Seen) -> Iterator[S3Store]:
 
 
 @contextmanager
-def node_url(seen: Seen, url: str) -> Iterator[str]:
+def node_url(seen: EarlierResults, url: str) -> Iterator[str]:
     with reach(seen.cluster, url) as (host, port):
         yield f"http://{host}:{port}" if host == _FORWARDED else url
 
@@ -99,7 +99,7 @@ def environ(service: Object) -> dict[str, str]:
     return {e["name"]: e.get("value", "") for e in container(service).get("env") or ()}
 
 
-def settings_of(seen: Seen) -> Settings:
+def settings_of(seen: EarlierResults) -> Settings:
     """The settings of sweep, which uses all parts except the ledger's key."""
     for function in ("sweep", *seen.services):
         if function in seen.services:
@@ -107,7 +107,7 @@ def settings_of(seen: Seen) -> Settings:
     raise NotFound("no function is deployed, so its address is unknown")
 
 
-def _secret(seen: Seen, path: str) -> str:
+def _secret(seen: EarlierResults, path: str) -> str:
     """The content of a file that a function mounts from a Secret. Raises NotFound."""
     for service in seen.services.values():
         volumes = {v["name"]: v for v in service["spec"]["template"]["spec"].get("volumes") or ()}

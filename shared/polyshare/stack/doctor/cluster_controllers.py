@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
-from polyshare.stack.doctor.cluster_access import Seen
+from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.machine import Finding
 
 DEPLOYMENTS = kind("apps/v1", "deployments")
@@ -30,7 +30,7 @@ def installed_products(cluster: KubernetesApi) -> set[str]:
     return {part for group, version, needed, part in _KINDS if needed & cluster.served(f"{group}/{version}")}
 
 
-def kinds(seen: Seen) -> Iterator[Finding]:
+def kinds(seen: EarlierResults) -> Iterator[Finding]:
     for group, version, needed, part in _KINDS:
         served = seen.cluster.served(f"{group}/{version}")
         missing = ", ".join(f"{name}.{group}/{version}" for name in sorted(needed - served))
@@ -40,7 +40,7 @@ def kinds(seen: Seen) -> Iterator[Finding]:
         yield Finding(f"{part} ({group})", not missing, found, advice)
 
 
-def controllers(seen: Seen) -> Iterator[Finding]:
+def controllers(seen: EarlierResults) -> Iterator[Finding]:
     for namespace, names, part in _CONTROLLERS:
         deployments = {d["metadata"]["name"]: d for d in seen.cluster.at(namespace).list(DEPLOYMENTS)}
         for name in sorted(names):

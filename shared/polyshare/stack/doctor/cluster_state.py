@@ -15,14 +15,14 @@ from polyshare.ledger.chain.read import check_trust_root
 from polyshare.ledger.record import trust_root
 from polyshare.ledger.rpc import Rpc
 from polyshare.ports import Bucket
-from polyshare.stack.doctor.cluster_access import Seen, database_url, node_url, reached_store, settings_of
+from polyshare.stack.doctor.cluster_access import EarlierResults, database_url, node_url, reached_store, settings_of
 from polyshare.stack.doctor.machine import Finding, older_translations
 from polyshare.store.probe import probe
 
 _OLD_BLOCK = 120.0  # seconds
 
 
-def database(seen: Seen) -> Iterator[Finding]:
+def database(seen: EarlierResults) -> Iterator[Finding]:
     with database_url(seen) as url:
         engine = make_engine(url, pool=1)
         try:
@@ -43,7 +43,7 @@ def database(seen: Seen) -> Iterator[Finding]:
     yield Finding("database", well, f"revision {found}, this release needs {REVISION}", advice)
 
 
-def buckets(seen: Seen) -> Iterator[Finding]:
+def buckets(seen: EarlierResults) -> Iterator[Finding]:
     settings = settings_of(seen)
     names = {bucket: getattr(settings, f"bucket_{bucket}") for bucket in Bucket}
     with reached_store(seen) as store:
@@ -63,7 +63,7 @@ def buckets(seen: Seen) -> Iterator[Finding]:
                 yield Finding("object store", False, error.message, "upgrade it, or use another store")
 
 
-def ledger(seen: Seen) -> Iterator[Finding]:
+def ledger(seen: EarlierResults) -> Iterator[Finding]:
     settings = settings_of(seen)
     advice = (
         "check that most validators run, and that POLYSHARE_LEDGER_RPC and POLYSHARE_TRUST_ROOT belong to one chain"

@@ -70,7 +70,7 @@ def try_training(devices: tuple[Path, ...], cache: Path, say: Callable[[str], No
         sandbox, prepared = choose("uv:"), environment.prepare(environment.resolve("uv:torch"), cache, say)
         say(what)
         with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
-            layout, log = contract.Layout(Path(folder)), Path(folder, "run.log")
+            layout, log = contract.JobFolders(Path(folder)), Path(folder, "run.log")
             layout.make()
             run = contract.training(prepared, layout, contract.Invocation(), [], limits, log)
             finished = sandbox.run(gpus.granted(replace(run, command=("python", "-c", _TRAINING)), devices))
@@ -91,7 +91,7 @@ def try_inference(target: Target, cache: Path, say: Callable[[str], None]) -> Fi
             program.write_text(_MODEL)
             row.write_text(_ROW)
             model = bench.collect(bench.run(bench.add(program, program.name)), ["model.onnx"]) / "model.onnx"
-            ran = onnx.run(model, [onnx.InputFile("", row)], target, cache=cache, limits=_LIMITS, progress=say)
+            ran = onnx.run(model, [onnx.InputPath("", row)], target, cache=cache, limits=_LIMITS, progress=say)
     except PolyshareError as error:
         return Finding(what, False, error.message, _DRIVER if target.provider.name == "cuda" else "")
     (answer,) = ran.outputs[0].values

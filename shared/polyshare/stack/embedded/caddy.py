@@ -23,7 +23,7 @@ from polyshare.stack.seaweedfs.weed import BUCKETS
 
 
 @dataclass(frozen=True, slots=True)
-class Address:
+class SiteAddress:
     """The host name and port of a registry, and where its certificate comes from.
 
     `certificate` is acme (a public authority such as Let's Encrypt), internal (an authority of its own), or the paths
@@ -48,7 +48,7 @@ class Address:
         return f"https://{self.host}" if self.port == 443 else f"https://{self.host}:{self.port}"
 
 
-def service(layout: Layout, address: Address, ports: Mapping[str, int], functions_port: int) -> Service:
+def service(layout: Layout, address: SiteAddress, ports: Mapping[str, int], functions_port: int) -> Service:
     """Caddy as a service. Raises Misconfigured if it is not installed."""
     folder = layout.data / "caddy"
     folder.mkdir(mode=0o700, exist_ok=True)
@@ -68,7 +68,7 @@ def authority_path(layout: Layout) -> Path:
     return layout.data / "caddy" / "caddy" / "pki" / "authorities" / "local" / "root.crt"
 
 
-def _configuration(address: Address, ports: Mapping[str, int], functions_port: int) -> dict[str, object]:
+def _configuration(address: SiteAddress, ports: Mapping[str, int], functions_port: int) -> dict[str, object]:
     """Source: caddyserver.com/docs/json."""
 
     def proxy(port: int) -> list[dict[str, object]]:
@@ -117,7 +117,7 @@ def _configuration(address: Address, ports: Mapping[str, int], functions_port: i
     }
 
 
-def _answers(address: Address) -> bool:
+def _answers(address: SiteAddress) -> bool:
     """Whether Caddy has a certificate for the address. Clients check it, not this machine."""
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

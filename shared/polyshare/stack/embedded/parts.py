@@ -25,7 +25,7 @@ from polyshare.ledger.rpc import Rpc
 from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded import caddy
-from polyshare.stack.embedded.caddy import Address
+from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.issuer import issuer_url
 from polyshare.stack.formats import write_format
 from polyshare.stack.keyring import Keyring
@@ -83,7 +83,7 @@ class Stack:
 
     layout: Layout
     functions_port: int = 0
-    address: Address | None = None  # for other machines
+    address: SiteAddress | None = None  # for other machines
     say: Callable[[str], None] = lambda text: None
 
     def __post_init__(self) -> None:
@@ -299,7 +299,7 @@ class Stack:
     def _functions(self) -> Service:
         command = [sys.executable, "-m", "uvicorn", "--factory", "polyshare.stack.embedded.app:create"]
         command += ["--host", listening.HOST, "--port", str(self.functions_port), "--log-level", "warning"]
-        command += ["--http", "polyshare.web.connection:Connection"]
+        command += ["--http", "polyshare.web.connection:LimitedProtocol"]
         command += ["--no-access-log", "--no-server-header", "--no-proxy-headers", "--timeout-graceful-shutdown", "10"]
         health = self.functions_url.format(function="query_status") + "/healthz"
         return Service(

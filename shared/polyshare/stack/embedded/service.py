@@ -15,19 +15,19 @@ from pathlib import Path
 
 from polyshare.errors import Misconfigured
 from polyshare.stack.embedded import caddy
-from polyshare.stack.embedded.caddy import Address
+from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.layout import Layout
 
 _NAME, _USER = "polyshare.service", "polyshare"
 
 
 @dataclass(frozen=True, slots=True)
-class Service:
+class SystemdService:
     """A registry that systemd starts."""
 
     layout: Layout
     port: int | None = None
-    address: Address | None = None
+    address: SiteAddress | None = None
 
     def unit(self) -> str:
         """The unit file."""

@@ -18,7 +18,7 @@ from sqlalchemy.exc import DBAPIError
 from polyshare.client.profile import profile_path, save_profile
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.stack import listening
-from polyshare.stack.embedded.caddy import Address
+from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.embedded.purge import Purge
@@ -49,7 +49,7 @@ class Running:
 def up(
     layout: Layout,
     port: int | None,
-    address: Address | None = None,
+    address: SiteAddress | None = None,
     *,
     say: Callable[[str], None],
     ready: Callable[[Running], None],
@@ -73,7 +73,7 @@ def up(
             _purge_stopped(layout, say)
 
 
-def up_detached(layout: Layout, port: int | None, address: Address | None = None) -> Running:
+def up_detached(layout: Layout, port: int | None, address: SiteAddress | None = None) -> Running:
     """Start the stack in the background; returns when it is ready. Raises Unavailable with its error message."""
     check_format(layout)
     with hold(layout):  # raises Conflict if it is already running
@@ -223,7 +223,7 @@ def main() -> None:
         print(time.strftime("%Y-%m-%d %H:%M:%S"), text, flush=True)
 
     try:
-        address = Address(sys.argv[4], int(sys.argv[5]), sys.argv[6]) if len(sys.argv) > 4 else None
+        address = SiteAddress(sys.argv[4], int(sys.argv[5]), sys.argv[6]) if len(sys.argv) > 4 else None
         up(
             Layout.find(sys.argv[1]),
             int(sys.argv[2]) or None,

@@ -20,7 +20,7 @@ from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.weed import identities_path, identity
 from polyshare.store.keys import StaticCredentials
-from polyshare.store.sign import Signer
+from polyshare.store.sign import UrlSigner
 from polyshare.waiting import polls
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ def _derive(seed: str, what: str) -> str:
 
 def _wait_until_known(settings: Settings, organisation: str, access_key: str, secret_key: str) -> None:
     """Send signed HEAD requests for a missing object until the store returns 404; it returns 403 for an unknown key."""
-    signer = Signer(settings.s3_endpoint, settings.s3_region, StaticCredentials(access_key, secret_key))
+    signer = UrlSigner(settings.s3_endpoint, settings.s3_region, StaticCredentials(access_key, secret_key))
     with httpx.Client(timeout=5, trust_env=False) as client:
         for _ in polls(_PATIENCE, pause=0.1):
             url = signer.url("HEAD", settings.bucket_inbox, f"{organisation}/.known", seconds=60)

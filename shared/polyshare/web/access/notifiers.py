@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 from functools import lru_cache
 
-from polyshare.auth.tokens import Authenticator, Issuer, bearer_of_basic
+from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator, bearer_of_basic
 from polyshare.context import Ports
 from polyshare.errors import Unauthenticated
 from polyshare.settings import function_url
@@ -55,6 +55,6 @@ def _check_google(ports: Ports, authorization: str) -> None:
 
 
 @lru_cache(4)
-def _authenticator(issuer: str, audience: str) -> Authenticator:
+def _authenticator(issuer: str, audience: str) -> TokenAuthenticator:
     """Its own, so that these tokens never count as a user's."""
-    return Authenticator(Issuer(issuer, audience=audience))
+    return TokenAuthenticator(AcceptedIssuer(issuer, audience=audience))

@@ -32,7 +32,7 @@ _FORMS: dict[Kind, tuple[type[api.Registration], str]] = {  # the body, and its 
 _LARGEST_TEXT = 1024 * 1024  # bytes of all fields
 
 
-class Register(Protocol[_Body_contra]):
+class RegisterForm(Protocol[_Body_contra]):
     """An operation that registers an asset. `stored` has the files that were sent under the `reserved` id."""
 
     def __call__(
@@ -47,7 +47,7 @@ class Register(Protocol[_Body_contra]):
     ) -> api.Registered | api.Uploading: ...
 
 
-def register_request(call: Call[_Body | None], kind: Kind, register: Register[_Body]) -> Answer:
+def register_request(call: Call[_Body | None], kind: Kind, register: RegisterForm[_Body]) -> Answer:
     """Register an asset from a JSON body or a form."""
     if call.body is not None:
         return registration(register(call.ports, call.caller, call.body, call.idempotency_key))

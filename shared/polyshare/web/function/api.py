@@ -24,7 +24,7 @@ from polyshare.web.access.rate_limits import NoToken, limit_failed_sign_ins, lim
 from polyshare.web.files.form import is_form
 from polyshare.web.files.streams import streamed
 from polyshare.web.function.core import Function, ports_of, send_events
-from polyshare.web.function.routing import Found, Router
+from polyshare.web.function.routing import MatchedPath, Router
 from polyshare.web.problems import problem
 from polyshare.web.query import Query, read_query
 from polyshare.web.request import (
@@ -70,7 +70,7 @@ class ApiFunction(Function):
             await send_events(ports)
         return await self.render(request, answer)
 
-    def find(self, path: str, method: str = "") -> Found:
+    def find(self, path: str, method: str = "") -> MatchedPath:
         """The routes of a path by method, and its path parameters. Raises Invalid or NotFound."""
         if "%00" in path:  # PostgreSQL refuses it
             raise Invalid("the path contains a NUL character")

@@ -19,7 +19,7 @@ from polyshare.web.access.callers import check_platform
 from polyshare.web.access.notifiers import consent
 from polyshare.web.function.api import ApiFunction
 from polyshare.web.function.core import ports_of, send_events
-from polyshare.web.function.routing import Found
+from polyshare.web.function.routing import MatchedPath
 from polyshare.web.request import (
     idempotency_key,
     read_body,
@@ -48,13 +48,13 @@ class EventFunction(ApiFunction):
             return await self._handle_event(request, headers, log)
         return await super().answer(request, path, headers, log)
 
-    def find(self, path: str, method: str = "") -> Found:
+    def find(self, path: str, method: str = "") -> MatchedPath:
         try:
             return super().find(path, method)
         except NotFound:
             if path != "/":
                 raise
-            return Found({}, {})  # the root takes events, even if it has no route
+            return MatchedPath({}, {})  # the root takes events, even if it has no route
 
     def answer_other_method(self, method: str, path: str, headers: Mapping[str, str], methods: set[str]) -> Response:
         """Also answer the handshake with which a sender of events asks for consent."""

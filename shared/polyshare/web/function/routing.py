@@ -16,7 +16,7 @@ _ONE_SEGMENT = "(?P<ref>[^/]+)"
 _TWO_SEGMENTS = "(?P<ref>(?![0-9a-f-]{36}/|0x[0-9a-f]{40}/)[a-z0-9._-]+/[^/]+)"  # org/name; no UUID or address
 
 
-class Found(NamedTuple):
+class MatchedPath(NamedTuple):
     """The routes of a path by method, and its path parameters."""
 
     routes: dict[str, Route]
@@ -55,7 +55,7 @@ class Router:
                 patterns.append(_Pattern(_Rank.WITHOUT_REF, regex, by_path[path]))
         self._patterns = sorted(patterns, key=lambda pattern: pattern.rank)
 
-    def find(self, path: str, method: str) -> Found | None:
+    def find(self, path: str, method: str) -> MatchedPath | None:
         matches = [(pattern, match) for pattern in self._patterns if (match := pattern.regex.match(path))]
         if not matches:
             return None
@@ -63,4 +63,4 @@ class Router:
         if pattern.rank == _Rank.REF_OF_TWO_SEGMENTS:
             # In /a/share, the second segment may be an action instead of a name. The method decides.
             pattern, match = next((one for one in matches if method in one[0].routes), matches[0])
-        return Found(pattern.routes, {name: unquote(value) for name, value in match.groupdict().items()})
+        return MatchedPath(pattern.routes, {name: unquote(value) for name, value in match.groupdict().items()})

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from polyshare.cli import main
-from polyshare.client.auth.device_flow import Session
+from polyshare.client.auth.device_flow import ProfileToken
 from polyshare.client.profile import Profile, read_profile, save_profile
 from tests.support.http_server import QuietHandler, listening
 
@@ -43,8 +43,8 @@ def profile(tmp_path: Path) -> Iterator[dict[str, Any]]:
 
 def test_renewed_token_is_kept(profile: dict[str, Any], tmp_path: Path) -> None:
     path = tmp_path / "profile.json"
-    assert Session(Profile(**profile, path=path)).token() == "renewed"
-    assert Session(Profile.read({"POLYSHARE_CONFIG": str(path)})).token() == "renewed"
+    assert ProfileToken(Profile(**profile, path=path)).token() == "renewed"
+    assert ProfileToken(Profile.read({"POLYSHARE_CONFIG": str(path)})).token() == "renewed"
 
 
 def test_pinning_keeps_a_token_that_is_renewed_meanwhile(
@@ -61,7 +61,7 @@ def test_pinning_keeps_a_token_that_is_renewed_meanwhile(
 
 @pytest.mark.parametrize("renewal", [{}, {"expires": 2e9}])
 def test_registry_gets_no_token_of_another(profile: dict[str, Any], tmp_path: Path, renewal: dict[str, Any]) -> None:
-    session = Session(Profile(**profile, path=tmp_path / "profile.json"))
+    session = ProfileToken(Profile(**profile, path=tmp_path / "profile.json"))
     other = {"url": "https://two.example.org", "token": "for the other", "renewal": renewal}
     save_profile(tmp_path / "profile.json", other)
     assert session.token() == "renewed"

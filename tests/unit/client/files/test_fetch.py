@@ -25,7 +25,7 @@ from polyshare.disk import packs
 from polyshare.disk.folder import hash_sources, pack
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.domain.listing import Listed, Listing
+from polyshare.domain.listing import FileList, ListedFile
 from polyshare.integrations.exports.formats import manifest
 from polyshare.ledger.record import trust_root_document
 from polyshare.transport.connections import Connections
@@ -217,7 +217,7 @@ def test_an_empty_file_in_a_pack_is_fetched_alone(registry: Any, client: Client,
     for source in packed:
         registry.serve(source.path, source.read())
     with Path(packed[-1].file).open("rb") as listed:
-        root = Listing.read(listed).content_root.hex()
+        root = FileList.read(listed).content_root.hex()
     files = [{**source.entry.to_json(), "parts_root": ""} for source in packed]
     made = document(registry, {}, content={"salt": "00" * 32, "root": root, "files": files})
     endpoint = Endpoint(client.profile, Connections(idle=2.0, pause=0.01))
@@ -284,13 +284,13 @@ def test_file_that_is_not_proven_to_be_on_the_ledger_is_not_opened(
 
 def test_whole_file_is_compared_with_its_sha256(registry: Any, client: Client) -> None:
     listed = registry.serve("large.bin", LARGE)
-    claimed = Listed("large.bin", len(LARGE), "11" * 32, listed["parts_root"])
+    claimed = ListedFile("large.bin", len(LARGE), "11" * 32, listed["parts_root"])
     made = client.document(document(registry, {"large.bin": LARGE})["id"])
     with client.open(made, claimed) as file:
         assert file.read(10) == LARGE[:10]
         with pytest.raises(errors.Mismatch, match="registered SHA-256"):
             file.read()
-    with client.open(made, Listed("large.bin", len(LARGE), listed["digest"][7:], listed["parts_root"])) as file:
+    with client.open(made, ListedFile("large.bin", len(LARGE), listed["digest"][7:], listed["parts_root"])) as file:
         assert file.read() == LARGE
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.api import AssetDocument, LedgerProof
-from polyshare.client.proofs.memory import Memory
+from polyshare.client.proofs.memory import CheckpointMemory
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.proofs.headers import Header
@@ -30,7 +30,7 @@ def block(number, time=None, state=None):
 
 
 def see(log, header, key=None):
-    memory = Memory(key or log.key.text)
+    memory = CheckpointMemory(key or log.key.text)
     memory.extend(log.prove(header.encoded, memory.size), header)
 
 
@@ -48,13 +48,13 @@ def test_growing_log_is_accepted_and_a_rewritten_one_is_not(log, tmp_path):
     for number in range(20, 32):
         with pytest.raises(Mismatch, match=r"REWROTE.*polyshare trust accept"):
             see(rewritten, block(number))
-    assert Memory(log.key.text).size == 9
+    assert CheckpointMemory(log.key.text).size == 9
 
 
 def test_corrected_clock_is_no_rewrite(log):
     see(log, block(1, time=5000))
     see(log, block(2, time=4400))
-    assert Memory(log.key.text).size == 2
+    assert CheckpointMemory(log.key.text).size == 2
 
 
 def test_other_blocks_with_the_same_state_are_no_rewrite(log, tmp_path):
@@ -63,12 +63,12 @@ def test_other_blocks_with_the_same_state_are_no_rewrite(log, tmp_path):
     restored = without_headers(tmp_path)
     see(restored, block(3, state="all records"))
     see(restored, block(4))
-    assert Memory(log.key.text).size == 2
+    assert CheckpointMemory(log.key.text).size == 2
 
 
 def test_memory_of_an_earlier_release_still_notices_an_older_state(log):
     see(log, block(5))
-    memory = Memory(log.key.text)
+    memory = CheckpointMemory(log.key.text)
     memory.path.write_text(json.dumps({"size": 1, "root": memory.root.hex(), "time": 1005}))
     with pytest.raises(Mismatch, match="older state"):
         see(log, block(4))
@@ -104,4 +104,4 @@ def test_a_process_remembers_without_a_writable_home(tmp_path: Path, monkeypatch
     monkeypatch.setenv("XDG_STATE_HOME", "/dev/null/state")
     log = HeaderLog(tmp_path / "log")
     see(log, block(1))
-    assert Memory(log.key.text).size == 1
+    assert CheckpointMemory(log.key.text).size == 1

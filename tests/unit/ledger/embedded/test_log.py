@@ -13,7 +13,7 @@ import pytest
 from polyshare.domain.tree import Tree, check, check_growth, root
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
-from polyshare.ledger.embedded.witness import Signer, serve
+from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signature_line
 from tests.fakes.ledger_state import header_of
 from tests.support.http_server import running
@@ -63,7 +63,7 @@ def test_half_a_header_of_a_crash_is_overwritten(tmp_path: Path) -> None:
 
 
 @contextmanager
-def witnessed(log: HeaderLog, signer: Signer) -> Iterator[None]:
+def witnessed(log: HeaderLog, signer: WitnessSigner) -> Iterator[None]:
     """Serve a witness, and have the log ask it."""
     with running(serve(signer, "127.0.0.1", 0)) as url:
         log.set_witnesses([Witness(url, signer.key)])
@@ -72,7 +72,7 @@ def witnessed(log: HeaderLog, signer: Signer) -> Iterator[None]:
 
 @pytest.mark.parametrize("more", ["signatures", "digits"])
 def test_witness_that_answers_too_much_does_not_break_the_log(tmp_path: Path, more: str) -> None:
-    class Talkative(Signer):
+    class Talkative(WitnessSigner):
         def add_checkpoint(self, body: bytes) -> tuple[int, str]:
             status, text = super().add_checkpoint(body)
             if more == "digits":
@@ -91,7 +91,7 @@ def test_witness_that_answers_too_much_does_not_break_the_log(tmp_path: Path, mo
 def test_silent_witness_delays_one_proof_and_not_all(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     asked, go_on = list[bytes](), threading.Event()
 
-    class Silent(Signer):
+    class Silent(WitnessSigner):
         def add_checkpoint(self, body: bytes) -> tuple[int, str]:
             asked.append(body)
             go_on.wait(60)
@@ -116,12 +116,12 @@ def test_log_has_one_header_for_each_state(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("later", [0, 1, 3])
 def test_witness_refuses_a_log_that_lost_entries_and_signs_its_replacement(tmp_path: Path, later: int) -> None:
-    def standing(log: HeaderLog, signer: Signer) -> Standing:
+    def standing(log: HeaderLog, signer: WitnessSigner) -> Standing:
         with witnessed(log, signer):
             return log.ask_witnesses()[0][1]
 
     log = HeaderLog(tmp_path / "log")
-    signer = Signer(tmp_path / "witness", "witness", [log.key])
+    signer = WitnessSigner(tmp_path / "witness", "witness", [log.key])
     log.prove(b"kept")
     restored = HeaderLog(Path(shutil.copytree(tmp_path / "log", tmp_path / "backup")))
     log.prove(b"lost")
@@ -132,4 +132,4 @@ def test_witness_refuses_a_log_that_lost_entries_and_signs_its_replacement(tmp_p
     restored.replace(1_800_000_000)
     assert restored.key.name == f"{log.key.name}/since-1800000000"
     assert standing(restored, signer) == Standing.UNKNOWN
-    assert standing(restored, Signer(tmp_path / "witness", "witness", [restored.key])) == Standing.SIGNS
+    assert standing(restored, WitnessSigner(tmp_path / "witness", "witness", [restored.key])) == Standing.SIGNS

@@ -8,7 +8,7 @@ from polyshare.catalogue import Catalogue
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.check import Checked, check
+from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from tests.support.http_world import HttpWorld
 from tests.support.parcels import changed, text
@@ -226,7 +226,7 @@ def test_evaluations_survive_the_loss_of_the_database(world, tmp_path):
     assert world.get("evaluate", f"/{before.id}", CAROL) == before
     assert world.get("evaluate", f"/{queued.id}", CAROL).scores == before.scores
     world.govern("visibility", dataset.id, {"visibility": "private"})  # its registrant can't read it any more
-    assert check(world.ports, Checked(), Silent()) == []
+    assert check(world.ports, CheckTally(), Silent()) == []
 
 
 def test_pages_show_the_leaderboard_a_models_scores_and_the_details(tmp_path):

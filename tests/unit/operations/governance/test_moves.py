@@ -14,7 +14,7 @@ from polyshare.disk.progress import Silent
 from polyshare.ledger.moves import move_record
 from polyshare.operations import journal
 from polyshare.operations.governance.aliases import restore
-from polyshare.operations.recovery.check import Checked, check
+from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify import LocalFiles, verify_document
 from tests.support.world import World, rebuilt_on
@@ -63,7 +63,7 @@ def proven(world):
     """The version and the number of the alias's move. The registry must have no damage."""
     document = resolved(world)
     assert (claim(world, document).name, claim(world, document).outcome) == ("alias", "proven")
-    assert check(world.ports, Checked(), Silent()) == []
+    assert check(world.ports, CheckTally(), Silent()) == []
     assert len(world.get("prove", "/records").records) == world.ledger.count
     return document.version, document.alias.move.number
 

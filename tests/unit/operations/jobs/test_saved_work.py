@@ -9,10 +9,10 @@ import pytest
 from polyshare.disk.progress import Silent
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
 from polyshare.errors import Conflict, Invalid, NotFound
-from polyshare.jobs.record import Record
+from polyshare.jobs.record import RunRecord
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.check import Checked, check
+from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket, Signed
 from tests.support.world import ALICE, ANONYMOUS, BOB, World, file_json
@@ -44,7 +44,7 @@ class Attempt:
         return [file_json(path, data) for path, data in files.items()]
 
     def complete(self, outcome, files, report):
-        run = Record(self.job.id, self.job.attempt, "train", "test", inputs=self.document.inputs).statement([])
+        run = RunRecord(self.job.id, self.job.attempt, "train", "test", inputs=self.document.inputs).statement([])
         self.post(
             "complete", outcome=outcome, reason="x", files=self.upload(files), report=self.upload(report), run=run
         )
@@ -98,7 +98,7 @@ def test_saved_files_are_no_model_and_follow_its_access_and_erasure(world, datas
         world.post("translate", "/", {"model": model})
     with pytest.raises(Conflict, match="no checkpoints"):
         world.model(dataset, resume=model)
-    assert check(world.ports, Checked(), Silent()) == []
+    assert check(world.ports, CheckTally(), Silent()) == []
     world.lose_database()
     rebuild(world.ports)
     assert report_of(world, model) == ["saved/model/m"]
@@ -162,7 +162,7 @@ def test_the_checkpoints_of_a_lost_attempt_reach_the_next_ones_and_the_report(wo
         attempt.lose()
     assert "lost this job 3 times" in status(world.ports, ALICE, model).reason
     assert report_of(world, model) == list(STEP)
-    assert check(world.ports, Checked(), Silent()) == []
+    assert check(world.ports, CheckTally(), Silent()) == []
 
 
 def test_an_attempt_that_cannot_upload_its_checkpoints_is_replaced(world, model):
@@ -186,7 +186,7 @@ def test_a_new_training_resumes_from_a_failed_one(world, dataset, model):
     assert (attempt.document.resumed_from, attempt.checkpoints()) == (model, STEP)
     attempt.complete("trained", {"m": b"2"}, STEP)
     assert world.get("fetch_asset", f"/{resumed}").lineage[0].roles == ["dataset", RESUMED]
-    assert check(world.ports, Checked(), Silent()) == [], "a failed ancestor refutes nothing"
+    assert check(world.ports, CheckTally(), Silent()) == [], "a failed ancestor refutes nothing"
     world.model(dataset, name="long", parameters={"fail": "later"})
     world.settle()
     with pytest.raises(Invalid, match="acme/long@3 or acme/long@2"):

@@ -7,7 +7,7 @@ from polyshare.api import Uploading
 from polyshare.catalogue.tables import assets, files, stages
 from polyshare.disk import folder
 from polyshare.disk.progress import Silent
-from polyshare.operations.recovery.check import Checked, check
+from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, BOB, CAROL, Files, World
@@ -22,7 +22,7 @@ def world(tmp_path):
 
 
 def damage(world):
-    return [str(one) for one in check(world.ports, Checked(), Silent())]
+    return [str(one) for one in check(world.ports, CheckTally(), Silent())]
 
 
 def key_of(world, asset, path):
@@ -68,7 +68,7 @@ def test_registry_with_every_kind_of_asset_is_intact(database):
     world.dataset({"new.csv": b"not on the ledger yet"})
     assert damage(world) == []
     world.settle(sweeps=1)
-    checked = Checked()
+    checked = CheckTally()
     assert check(world.ports, checked, Silent()) == []
     assert checked.assets == len(world.rows(sa.select(assets).where(assets.c.record.is_not(None)))) >= 4
 
@@ -194,7 +194,7 @@ def test_interrupted_check_continues_and_forgets_nothing(world, steps):
     first, _, last = (world.dataset({"a.csv": b"%d" % number}, name="rows") for number in range(3))
     delete(world.store, key_of(world, first, "a.csv"))
     world.store.delete(Bucket.JOURNAL, [f"{first.id}/registration", f"{last.id}/registration"])
-    checked = Checked()
+    checked = CheckTally()
 
     def interrupt():
         if checked.objects + checked.assets == steps:

@@ -26,7 +26,7 @@ from polyshare.disk import folder, packs, tar
 from polyshare.disk.packs import runs
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import Digest, digest_bytes, hash_bytes
-from polyshare.domain.listing import Contents, Listed, Listing, member, write
+from polyshare.domain.listing import Contents, FileList, ListedFile, member, write
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
 from polyshare.operations.reading.status import status
@@ -144,7 +144,7 @@ def test_uploaded_file_with_the_digest_of_a_pack_is_not_taken_for_it(world: Worl
     claimed, target = file("secret", pack=0, offset=512), io.BytesIO()
     line = member(claimed.leaf, claimed.offset)
     digest = hash_bytes(line).digest
-    write([Listed.of(Entry("a.txt", digest)), claimed], target)
+    write([ListedFile.of(Entry("a.txt", digest)), claimed], target)
     manifest = Manifest.of(
         [Entry("a.txt", digest), Entry(pack_path(0), digest), Entry(LIST, digest_bytes(target.getvalue()))]
     )
@@ -159,7 +159,7 @@ def test_pack_cannot_claim_a_file_that_it_lacks() -> None:
     absent, start = file("a", pack=0, offset=512), b'{"path":"'
     name = (member(absent.leaf, 512) + start + b"b").removeprefix(start).decode()
     header = tar.header(name, 1)
-    second = Listed("b", 1, hashlib.sha256(b"2").hexdigest(), pack=0, offset=len(header))
+    second = ListedFile("b", 1, hashlib.sha256(b"2").hexdigest(), pack=0, offset=len(header))
     digest = hashlib.sha256(member(absent.leaf, 512) + member(second.leaf, second.offset)).digest()
     with pytest.raises(Mismatch, match="control character"):
         packs.check(header + b"2".ljust(512, b"\0") + tar.END, digest)
@@ -176,7 +176,7 @@ def test_pack_with_a_wrong_header_is_refused(size: bytes) -> None:
 
 def test_pack_that_ends_within_a_file_is_refused() -> None:
     content = b"1" * 2000
-    cut = Listed("a", 8**11 - 1, hashlib.sha256(content).hexdigest(), pack=0, offset=512)
+    cut = ListedFile("a", 8**11 - 1, hashlib.sha256(content).hexdigest(), pack=0, offset=512)
     with pytest.raises(Mismatch, match="other files"):
         packs.check(tar.header("a", cut.size) + content, hashlib.sha256(member(cut.leaf, 512)).digest())
 
@@ -285,14 +285,14 @@ def test_erasing_keeps_what_another_asset_uses(world: World, tmp_path: Path) -> 
     assert not list(world.store.list(Bucket.BLOBS))
 
 
-def listing(*files: Listed) -> Listing:
+def listing(*files: ListedFile) -> FileList:
     target = io.BytesIO()
     write(files, target)
-    return Listing.read(target)
+    return FileList.read(target)
 
 
-def file(path: str, **more: Any) -> Listed:
-    return Listed(path, 1, "00" * 32, **more)
+def file(path: str, **more: Any) -> ListedFile:
+    return ListedFile(path, 1, "00" * 32, **more)
 
 
 @pytest.mark.parametrize(
@@ -303,15 +303,15 @@ def file(path: str, **more: Any) -> Listed:
         ([file("/".join("a" * 600))], "longer than 1024 bytes"),
         ([file("../a")], r"'\.\.' part"),
         ([file("polyshare.json")], "reserved"),
-        ([Listed("a", 1, "00" * 31)], "not a list"),
-        ([Listed("a", 2**30, "00" * 32)], "wrong parts_root"),
-        ([Listed("a", 2**30, "00" * 32, "xx" * 32)], "not a list"),
+        ([ListedFile("a", 1, "00" * 31)], "not a list"),
+        ([ListedFile("a", 2**30, "00" * 32)], "wrong parts_root"),
+        ([ListedFile("a", 2**30, "00" * 32, "xx" * 32)], "not a list"),
         ([file("a", pack=1, offset=512)], "out of order"),
         ([file("a", pack=0, offset=512)], "does not fit"),
         ([file("a")], "does not fit"),
     ],
 )
-def test_wrong_lists_are_refused(files: list[Listed], problem: str) -> None:
+def test_wrong_lists_are_refused(files: list[ListedFile], problem: str) -> None:
     manifest = Manifest.of([Entry(LIST, hash_bytes(b"").digest)])
     with pytest.raises((Invalid, Mismatch), match=problem):
         Contents.of(manifest, listing(*files))
@@ -323,7 +323,7 @@ def test_files_that_need_a_case_sensitive_folder_are_refused(one: str, other: st
     manifest = Manifest((Entry(LIST, hash_bytes(b"").digest),))
     object.__setattr__(manifest, "entries", (*manifest.entries, *entries))
     with pytest.raises(Invalid, match=r"ignore case|can't be below"):
-        Contents.of(manifest, listing(*map(Listed.of, entries)))
+        Contents.of(manifest, listing(*map(ListedFile.of, entries)))
 
 
 def test_lists_are_bounded_and_complete(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -332,17 +332,17 @@ def test_lists_are_bounded_and_complete(monkeypatch: pytest.MonkeyPatch) -> None
     wrong = (line, "ends within a line"), (b"x\n", "not a list"), (nested, "not a list"), (b" " * 20_000_000, "a line")
     for text, problem in wrong:
         with pytest.raises((Invalid, TooLarge), match=problem):
-            list(Listing.read(io.BytesIO(gzip.compress(text))))
+            list(FileList.read(io.BytesIO(gzip.compress(text))))
     with pytest.raises(Invalid, match="not a list"):
-        list(Listing.read(io.BytesIO(gzip.compress(line + b"\n")[:-9])))
+        list(FileList.read(io.BytesIO(gzip.compress(line + b"\n")[:-9])))
     for more in (bytes(100), gzip.compress(b"")):
         with pytest.raises(Invalid, match="more bytes than the list"):
-            list(Listing.read(io.BytesIO(gzip.compress(line + b"\n") + more)))
+            list(FileList.read(io.BytesIO(gzip.compress(line + b"\n") + more)))
     with pytest.raises(TooLarge, match="over the limit"):
         Entry(LIST, Digest(2**31 + 1, bytes(32), bytes(32)))
     monkeypatch.setattr("polyshare.domain.listing.LARGEST_LIST", 1000)
     with pytest.raises(TooLarge, match="over 1000"):
-        list(Listing.read(io.BytesIO(gzip.compress((line + b"\n") * 11))))
+        list(FileList.read(io.BytesIO(gzip.compress((line + b"\n") * 11))))
 
 
 @pytest.mark.parametrize("path", [LIST, "polyshare.packs/000000.tar", "Polyshare.Packs/x", "polyshare.packs"])
@@ -365,9 +365,9 @@ def test_packs_and_their_files_have_a_size_limit() -> None:
     with pytest.raises(TooLarge):
         Entry("polyshare.packs/000000.tar", Digest(2**30, bytes(32), bytes(32)))
     listed = io.BytesIO()
-    write([Listed("a", 2**30, "0" * 64, "0" * 64, pack=0)], listed)  # a client would read it into memory
+    write([ListedFile("a", 2**30, "0" * 64, "0" * 64, pack=0)], listed)  # a client would read it into memory
     with pytest.raises(TooLarge):
-        list(Listing.read(listed))
+        list(FileList.read(listed))
 
 
 @pytest.mark.parametrize("case", ["right", "private", "shifted", "damaged", "too long"])
@@ -378,7 +378,7 @@ def test_a_patch_replaces_an_upload_only_if_it_gives_the_declared_pack(world: Wo
     new, colleague = Packed(tmp_path / "new", SMALL | {changed: b"other"}), replace(ALICE, subject="colleague")
     upload = world.post("register_dataset", "/", {"files": new.manifest.to_json()}, colleague)
     pack = next(source for source in new.sources if source.path == pack_path(0))
-    patcher = Patcher(lambda: (first.id, iter(Listing.read(io.BytesIO(old.sources[-1].read())))))
+    patcher = Patcher(lambda: (first.id, iter(FileList.read(io.BytesIO(old.sources[-1].read())))))
     patch = patcher.patch(pack.read(), patcher.ranges(pack))
     patch.ranges[0].start += case == "shifted"
     patch.data = {"damaged": b"?", "too long": zlib.compress(bytes(2**25))}.get(case, patch.data)

@@ -7,7 +7,7 @@ from email.utils import formatdate
 import pytest
 import sqlalchemy as sa
 
-from polyshare.auth.tokens import Authenticator, Issuer
+from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import audit, deliveries, webhooks
 from polyshare.domain.assets import Caller, Role
@@ -210,7 +210,9 @@ def test_a_webhook_ends_with_its_creators_access(http, receiver, loss):
 @pytest.fixture
 def embedded(http):
     """Logins come from the embedded issuer, and last an hour unless a test says otherwise."""
-    http.use(authenticator=Authenticator(Issuer(ISSUER, http.world.ports.settings.jwks_file, is_embedded=True)))
+    http.use(
+        authenticator=TokenAuthenticator(AcceptedIssuer(ISSUER, http.world.ports.settings.jwks_file, is_embedded=True))
+    )
 
 
 def is_notified(http, receiver):

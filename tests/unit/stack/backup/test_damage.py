@@ -10,8 +10,8 @@ import pytest
 
 from polyshare.errors import Invalid
 from polyshare.ports import Bucket
-from polyshare.stack.backup.folder import INDEX, INDEX_COPY, Backup, Copy, Index, copy_damage
-from polyshare.stack.backup.journal import Entry, gaps, read_document
+from polyshare.stack.backup.folder import INDEX, INDEX_COPY, Backup, BackupFile, Index, copy_damage
+from polyshare.stack.backup.journal import AssetJournal, gaps, read_document
 
 
 @pytest.mark.parametrize(
@@ -26,12 +26,12 @@ from polyshare.stack.backup.journal import Entry, gaps, read_document
 def test_file_is_compared_with_the_index(tmp_path, content, damage):
     if content is not None:
         (tmp_path / "file").write_bytes(content)
-    assert copy_damage(tmp_path, Copy("file", 4, sha256(b"rows").hexdigest())) == damage
+    assert copy_damage(tmp_path, BackupFile("file", 4, sha256(b"rows").hexdigest())) == damage
 
 
 @pytest.mark.parametrize("path", ["/etc/passwd", "objects/../../secret"])
 def test_index_that_points_outside_the_backup_is_not_read(tmp_path, path):
-    index = msgspec.json.encode(Index("", 0.0, "", [Copy("inside", 1)], {})).decode()
+    index = msgspec.json.encode(Index("", 0.0, "", [BackupFile("inside", 1)], {})).decode()
     (tmp_path / INDEX).write_text(index)
     assert Backup.find(tmp_path).index.files[0].path == "inside"
     for name in (INDEX, INDEX_COPY):
@@ -43,7 +43,7 @@ def test_index_that_points_outside_the_backup_is_not_read(tmp_path, path):
 @pytest.mark.parametrize("content", [b'{"id": ', b"\xff\xfe", b"[]"])
 def test_unreadable_object_of_the_journal_counts_as_missing(tmp_path, content):
     (tmp_path / "object").write_bytes(content)
-    backup = Backup(tmp_path, Index("", 0.0, "", [], {Bucket.JOURNAL: {"key": Copy("object", len(content))}}))
+    backup = Backup(tmp_path, Index("", 0.0, "", [], {Bucket.JOURNAL: {"key": BackupFile("object", len(content))}}))
     assert read_document(backup, "key") is None
 
 
@@ -52,7 +52,7 @@ def test_changes_that_the_journal_lacks_are_counted(tmp_path):
     with closing(sqlite3.connect(database)) as connection, connection:
         connection.execute("CREATE TABLE assets (id, organisation, name, version, journalled, record, state)")
         connection.execute("INSERT INTO assets VALUES ('a', 'acme', 'rows', 1, 2, 'record', 'registered')")
-    (damage,) = gaps(database, {"a": Entry(registration={"id": "a"})})
+    (damage,) = gaps(database, {"a": AssetJournal(registration={"id": "a"})})
     assert "the journal lacks 2 of its 2 changes" in str(damage)
 
 

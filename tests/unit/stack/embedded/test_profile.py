@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from polyshare.auth.tokens import Authenticator, Issuer
+from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.cli.start.access import login
 from polyshare.client import Client
 from polyshare.client.profile import save_profile
@@ -47,7 +47,7 @@ def key_of(layout: Layout) -> dict[str, str]:
 
 def test_token_contains_subject_and_roles(layout: Layout) -> None:
     token = issue(key_of(layout), ISSUER, "ann", {"acme": "publisher", "else": "reader"}, 60)
-    caller = Authenticator(Issuer(ISSUER, str(layout.jwks))).caller(f"Bearer {token}", time.time())
+    caller = TokenAuthenticator(AcceptedIssuer(ISSUER, str(layout.jwks))).caller(f"Bearer {token}", time.time())
     assert caller.subject == "ann"
     assert caller.organisations == {"acme": Role.PUBLISHER, "else": Role.READER}
 
@@ -55,7 +55,7 @@ def test_token_contains_subject_and_roles(layout: Layout) -> None:
 def test_token_expires(layout: Layout) -> None:
     token = issue(key_of(layout), ISSUER, "ann", {"acme": "publisher"}, 60)
     with pytest.raises(Unauthenticated):
-        Authenticator(Issuer(ISSUER, str(layout.jwks))).caller(f"Bearer {token}", time.time() + 61)
+        TokenAuthenticator(AcceptedIssuer(ISSUER, str(layout.jwks))).caller(f"Bearer {token}", time.time() + 61)
 
 
 @pytest.mark.parametrize(

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.stack.embedded.caddy import Address
-from polyshare.stack.embedded.service import Service
+from polyshare.stack.embedded.caddy import SiteAddress
+from polyshare.stack.embedded.service import SystemdService
 from polyshare.stack.layout import Layout
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="this machine has no systemd")
 def test_systemd_accepts_the_unit(tmp_path: Path) -> None:
-    unit = Service(Layout(tmp_path / "my data"), 8080, Address("models.example.org")).unit()
+    unit = SystemdService(Layout(tmp_path / "my data"), 8080, SiteAddress("models.example.org")).unit()
     assert f"up --data '{tmp_path}/my data' --port 8080 --host models.example.org" in unit
     path = tmp_path / "polyshare.service"
     path.write_text(unit)

@@ -31,7 +31,7 @@ class ReadQuery(Query, frozen=True):
     expand_list: str = field(name="expand[]", default="")
 
 
-class SearchQuery(ReadQuery, frozen=True):
+class RepositoriesQuery(ReadQuery, frozen=True):
     limit: Annotated[int, Meta(ge=0, le=10**9)] = 0  # 0 means no limit
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from polyshare.api import Listed
 from polyshare.domain.assets import COMPLETE, Kind
-from polyshare.integrations.huggingface.handlers.queries import SearchQuery
+from polyshare.integrations.huggingface.handlers.queries import RepositoriesQuery
 from polyshare.integrations.huggingface.operations import repositories
 from polyshare.integrations.huggingface.protocol import TAG_FIELDS, as_json, as_time, tags_of, warning
 from polyshare.operations.reading.listing import MAX_PAGE, listing
@@ -16,7 +16,7 @@ from polyshare.web.route import Answer, Call
 _MOST_PAGES = 50  # for each kind of asset
 
 
-def search(call: Call[None, SearchQuery]) -> Answer:
+def search(call: Call[None, RepositoriesQuery]) -> Answer:
     """Search models or datasets by name and by the tags of their cards. The most recently changed comes first."""
     query = call.query
     kinds, limit = repositories.kinds(call.path["kind"]), query.limit or None
@@ -35,7 +35,7 @@ def search(call: Call[None, SearchQuery]) -> Answer:
 
 
 def _usable(
-    call: Call[None, SearchQuery], kind: Kind, word: str, limit: int | None, notes: list[str]
+    call: Call[None, RepositoriesQuery], kind: Kind, word: str, limit: int | None, notes: list[str]
 ) -> Iterator[Listed]:
     """The usable versions of the first `limit` names, or more."""
     author, cursor, names = call.query.author, "", set[tuple[str, str]]()

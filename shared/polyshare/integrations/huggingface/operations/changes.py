@@ -13,7 +13,7 @@ from polyshare.context import Ports
 from polyshare.disk import folder
 from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain.hashing import Hashed, hash_bytes
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.selection import is_hidden
 from polyshare.errors import Conflict, Invalid, TooLarge
@@ -29,7 +29,7 @@ _LONGEST_LINE = 2 * LARGEST_FILE
 _MOST_OPERATIONS, _LARGEST_OPERATIONS = 100_000, 128 * 1024 * 1024
 
 
-class StoredFile(folder.Source, frozen=True):
+class StoredFile(folder.LocalSource, frozen=True):
     """A file that is in the store. `key` is that of a blob uploaded for this version."""
 
     fetch: Callable[[], bytes] = bytes
@@ -66,7 +66,7 @@ def next_files(
     base: Repository,
     sent_before: Callable[[Object], str | None],
     operations: Sequence[Operation | StoredFile],
-) -> list[folder.Source]:
+) -> list[folder.LocalSource]:
     """The files of the next version. A deletion applies only to the files of `base`."""
     known = {file.sha256: file for file in base.files.values()}  # clients copy files by their SHA-256
     is_right = cache(partial(has_its_sha256, ports, base))
@@ -80,7 +80,7 @@ def next_files(
             return msgspec.structs.replace(_kept(ports, base, known[change.oid]), path=change.path)
         raise Conflict(f"{change.path[:200]!r} was not uploaded for this version: start the upload again")
 
-    added: dict[str, folder.Source] = {}
+    added: dict[str, folder.LocalSource] = {}
     deleted: set[str] = set()
     for operation in operations:
         if isinstance(operation, StoredFile):
@@ -137,7 +137,7 @@ def _sent(change: Change, staging: Staging) -> StoredFile:
     return StoredFile(check_path(change.path), "", hash_bytes(data), fetch=staging.keep(data))
 
 
-def _kept(ports: Ports, base: Repository, file: Listed) -> StoredFile:
+def _kept(ports: Ports, base: Repository, file: ListedFile) -> StoredFile:
     """A file of the newest version."""
     parts = [file.sha256] if not file.parts_root else part_digests(ports, base.contents.key(file))
     hashed = Hashed(file.entry.digest, tuple(map(bytes.fromhex, parts)))

@@ -19,7 +19,7 @@ from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain import inheritance
 from polyshare.domain.assets import Caller, Kind, State, Visibility
 from polyshare.domain.card import CARD_NAMES, Card
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import Manifest
 from polyshare.errors import Invalid
 from polyshare.integrations.huggingface.bodies import Change, Operation
@@ -90,13 +90,13 @@ def _last_version(ports: Ports, organisation: str, name: str) -> sa.Row[Any] | N
     return last
 
 
-def _has_same_files(base: Repository, changed: Sequence[folder.Source]) -> bool:
+def _has_same_files(base: Repository, changed: Sequence[folder.LocalSource]) -> bool:
     before = {path: file.entry.digest for path, file in base.files.items()}
     return before == {one.path: one.hashed.digest for one in changed}
 
 
 def _upload(
-    ports: Ports, organisation: str, upload: Uploading, manifest: Manifest, sources: Sequence[folder.Source]
+    ports: Ports, organisation: str, upload: Uploading, manifest: Manifest, sources: Sequence[folder.LocalSource]
 ) -> Registered:
     """Store the missing files, and complete the registration."""
     missing = set(upload.missing)
@@ -109,7 +109,7 @@ def _upload(
             return answer
 
 
-def _inherited(ports: Ports, base: Repository, kind: Kind, changed: Sequence[folder.Source]) -> dict[str, Any]:
+def _inherited(ports: Ports, base: Repository, kind: Kind, changed: Sequence[folder.LocalSource]) -> dict[str, Any]:
     """The metadata that a commit keeps of the version that it changes."""
     if not base.files or base.asset.kind != kind:
         return {}
@@ -118,7 +118,7 @@ def _inherited(ports: Ports, base: Repository, kind: Kind, changed: Sequence[fol
     return inheritance.after_card_change(inheritance.lasting(base.asset.fields), Card.read(old), Card.read(new))
 
 
-def _is_card(file: Listed | folder.Source | None) -> bool:
+def _is_card(file: ListedFile | folder.LocalSource | None) -> bool:
     """Whether a README.md exists, and is small enough to be read at once."""
     return file is not None and file.size <= LARGEST_FILE
 
@@ -130,7 +130,7 @@ def _message(operations: Sequence[Operation | StoredFile]) -> dict[str, Any]:
     return {name: text[:_LONGEST_MESSAGE] for name, text in texts.items() if text}
 
 
-def _model_fields(ports: Ports, sources: Sequence[folder.Source]) -> dict[str, Any]:
+def _model_fields(ports: Ports, sources: Sequence[folder.LocalSource]) -> dict[str, Any]:
     by_path = {one.path: one for one in sources}
 
     def read(path: str, offset: int, length: int) -> bytes:

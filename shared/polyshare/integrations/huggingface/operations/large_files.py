@@ -17,7 +17,7 @@ from polyshare.catalogue.tables import assets, multiparts
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, State
 from polyshare.domain.hashing import part_count, part_range
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.errors import Mismatch, NotFound, TooLarge, Unavailable
 from polyshare.integrations.huggingface.bodies import Object
 from polyshare.integrations.huggingface.operations.parts import started, tickets
@@ -75,13 +75,13 @@ def sent_before(ports: Ports, caller: Caller, name: str, one: Object) -> str | N
     return sent if sent and ports.store().head(Bucket.BLOBS, sent) else None  # not if the version with it was erased
 
 
-def checked_sha256(repository: Repository, file: Listed) -> str | None:
+def checked_sha256(repository: Repository, file: ListedFile) -> str | None:
     """A file's SHA-256, unless it is only its registrant's claim: of large files, the store checks only the parts."""
     is_checked = not file.parts_root or repository.contents.key(file).endswith(f"/lfs-{file.size}-{file.sha256}")
     return file.sha256 if is_checked else None
 
 
-def has_its_sha256(ports: Ports, base: Repository, file: Listed) -> bool:
+def has_its_sha256(ports: Ports, base: Repository, file: ListedFile) -> bool:
     """Whether a file's stated SHA-256 is right. The file is read unless that was checked before."""
     return file.sha256 == (checked_sha256(base, file) or _hash(ports, base.contents.key(file), file.size)[0])
 

@@ -19,7 +19,7 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Kind, Visibility
 from polyshare.domain.foreign_aliases import to_alias
-from polyshare.domain.listing import Listed
+from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Erased, Invalid, NotFound, TooLarge
 from polyshare.operations.access import check_content
@@ -46,18 +46,18 @@ class EntryNotFound(NotFound):
 
 
 @dataclass(frozen=True, slots=True)
-class Contents:
+class RepositoryFiles:
     """The files of an asset by path, and the blob keys of its objects: packs, and files that are in none."""
 
     asset: str
-    files: dict[str, Listed] = field(default_factory=dict)
+    files: dict[str, ListedFile] = field(default_factory=dict)
     keys: dict[str, str] = field(default_factory=dict)
 
-    def key(self, file: Listed) -> str:
+    def key(self, file: ListedFile) -> str:
         return self.keys[file.path if file.pack is None else pack_path(file.pack)]
 
 
-_contents: dict[str, Contents] = {}  # by commit; they never change, and clients send a request for each file
+_contents: dict[str, RepositoryFiles] = {}  # by commit; they never change, and clients send a request for each file
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,10 +65,10 @@ class Repository:
     """An asset with final files, or a reserved name without any."""
 
     asset: Asset
-    contents: Contents
+    contents: RepositoryFiles
 
     @property
-    def files(self) -> dict[str, Listed]:
+    def files(self) -> dict[str, ListedFile]:
         return self.contents.files
 
     @property
@@ -101,7 +101,7 @@ class Repository:
         if prefix and not any(path.startswith(prefix) for path in self.files):
             raise EntryNotFound(f"{self.name} has no folder {folder[:200]!r}")
 
-    def read(self, ports: Ports, file: Listed) -> bytes:
+    def read(self, ports: Ports, file: ListedFile) -> bytes:
         """The bytes of a small file."""
         store, key, end = ports.store(), self.contents.key(file), file.offset + file.size
         first = file.offset // _BLOCK
@@ -116,7 +116,7 @@ def _block(store: Store, key: str, number: int) -> bytes:
     return store.get_range(Bucket.BLOBS, key, number * _BLOCK, _BLOCK)
 
 
-def entry(file: Listed) -> dict[str, Any]:
+def entry(file: ListedFile) -> dict[str, Any]:
     """A file as the Hub's API describes it."""
     stored = {"oid": file.sha256, "sha256": file.sha256, "size": file.size, "pointerSize": 134}
     return {"type": "file", "path": file.path, "size": file.size, "oid": file.sha256[:40], "lfs": stored}
@@ -132,7 +132,7 @@ def kinds(name: str) -> tuple[Kind, ...]:
 def find(ports: Ports, caller: Caller, kind: str, name: str, revision: str = "main") -> Repository:
     """As `find_version`, with the files."""
     found = find_version(ports, caller, kind, name, revision)
-    return Repository(found, Contents(found.id) if is_reserved(found) else _contents_of(ports, found))
+    return Repository(found, RepositoryFiles(found.id) if is_reserved(found) else _contents_of(ports, found))
 
 
 def find_version(ports: Ports, caller: Caller, kind: str, name: str, revision: str) -> Asset:
@@ -191,7 +191,7 @@ def _at(connection: sa.Connection, address: str) -> str:
     return str(found)
 
 
-def _contents_of(ports: Ports, asset: Asset) -> Contents:
+def _contents_of(ports: Ports, asset: Asset) -> RepositoryFiles:
     commit = asset.on_ledger[1]
     if known := _contents.get(commit):
         return known
@@ -201,12 +201,12 @@ def _contents_of(ports: Ports, asset: Asset) -> Contents:
     keys = {row.path: row.key for row in rows}
     if LIST in keys:
         with opened_list(ports, keys[LIST]) as listing:
-            found = Contents(asset.id, {file.path: file for file in islice(listing, _MOST_FILES + 1)}, keys)
+            found = RepositoryFiles(asset.id, {file.path: file for file in islice(listing, _MOST_FILES + 1)}, keys)
         if len(found.files) > _MOST_FILES:
             raise TooLarge(f"{asset.id} has over {_MOST_FILES:,} files, too many for this client: use polyshare fetch")
     else:
-        listed = {row.path: Listed(row.path, row.size, row.digest[7:], row.parts_root) for row in rows}
-        found = Contents(asset.id, listed, keys)
+        listed = {row.path: ListedFile(row.path, row.size, row.digest[7:], row.parts_root) for row in rows}
+        found = RepositoryFiles(asset.id, listed, keys)
     for old in list(_contents)[: 1 - _MOST_CONTENTS]:
         _contents.pop(old, None)
     _contents[commit] = found

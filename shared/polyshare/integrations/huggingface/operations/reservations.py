@@ -7,8 +7,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Visibility, check_name
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.integrations.huggingface.operations.repositories import (
-    Contents,
     Repository,
+    RepositoryFiles,
     RevisionNotFound,
     find,
     kinds,
@@ -55,7 +55,7 @@ def newest(ports: Ports, caller: Caller, kind: str, name: str) -> Repository:
         return find(ports, caller, kind, name)
     except RevisionNotFound:
         reserved = reservation(ports, caller, kind, name, None)
-        return Repository(reserved, Contents(reserved.id))
+        return Repository(reserved, RepositoryFiles(reserved.id))
 
 
 def reservation(ports: Ports, caller: Caller, kind: str, name: str, visibility: Visibility | None) -> Asset:

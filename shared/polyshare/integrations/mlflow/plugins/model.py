@@ -31,7 +31,7 @@ def stage_aliases(stage: str) -> tuple[str, str]:
     return STAGE_PREFIX + stage.lower(), stage.lower()
 
 
-class Model:
+class NamedModel:
     """The model org/name. It keeps the registry's answers, so it serves one call of MLflow."""
 
     def __init__(self, client: Client, name: str, versions: list[Listed] | None = None) -> None:

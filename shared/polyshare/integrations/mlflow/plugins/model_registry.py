@@ -21,7 +21,7 @@ from polyshare.integrations.mlflow import metadata
 from polyshare.integrations.mlflow.plugins import names
 from polyshare.integrations.mlflow.plugins.artifacts import Artifacts
 from polyshare.integrations.mlflow.plugins.connection import connect
-from polyshare.integrations.mlflow.plugins.model import STAGES, Model
+from polyshare.integrations.mlflow.plugins.model import STAGES, NamedModel
 from polyshare.integrations.mlflow.plugins.search import search_models, search_versions
 
 _SEALED = "versions never change: pass tags and a description to create_model_version, and mark a status with an alias"
@@ -169,9 +169,9 @@ class Registry(AbstractStore):  # type: ignore[misc]
             replaced = archive_existing_versions and stage in ("Staging", "Production") and before != number
             if replaced and not client.status(f"{model.name}@{before}").revoked:
                 client.set_alias(f"{model.name}@{before}", model.stage_alias("Archived"))
-            return Model(client, model.name).version(number)
+            return NamedModel(client, model.name).version(number)
 
-    def _about(self, model: Model, name: str) -> dict[str, Any]:
+    def _about(self, model: NamedModel, name: str) -> dict[str, Any]:
         """The fields that a new version has about its model."""
         organisation, _, short = model.name.partition("/")
         written, created = name.removeprefix(f"{organisation}."), self._empty.get(_key(model))
@@ -181,19 +181,19 @@ class Registry(AbstractStore):  # type: ignore[misc]
         }
         return {field: value for field, value in fields.items() if value}
 
-    def _add(self, model: Model, path: str, fields: dict[str, Any], visibility: Visibility | None = None) -> Any:
+    def _add(self, model: NamedModel, path: str, fields: dict[str, Any], visibility: Visibility | None = None) -> Any:
         registered = model.client.import_model(path, name=model.name, metadata=fields, visibility=visibility)
         self._empty.pop(_key(model), None)
         return model.entity(model.client.document(registered.id))
 
 
 @contextmanager
-def _model(name: str) -> Iterator[Model]:
+def _model(name: str) -> Iterator[NamedModel]:
     with connect() as client:
-        yield Model(client, names.locate(client, name))
+        yield NamedModel(client, names.locate(client, name))
 
 
-def _key(model: Model) -> tuple[str, str]:
+def _key(model: NamedModel) -> tuple[str, str]:
     return model.client.profile.url, model.name
 
 

@@ -14,7 +14,7 @@ from polyshare.client import Client
 from polyshare.errors import Invalid
 from polyshare.integrations.mlflow.metadata import IS_PROMPT, RUN, fields_of, tags_of
 from polyshare.integrations.mlflow.plugins import names
-from polyshare.integrations.mlflow.plugins.model import Model, milliseconds
+from polyshare.integrations.mlflow.plugins.model import NamedModel, milliseconds
 
 _Clauses = Sequence[dict[str, Any]]
 _NEWEST_FIRST = ["last_updated_timestamp DESC", "name ASC", "version_number DESC"]
@@ -58,7 +58,7 @@ def search_versions(
     return PagedList([found[id(one)][1].version(one.version, one.name) for one in page], following)
 
 
-def _candidates(client: Client, clauses: _Clauses) -> Iterator[tuple[str, Model]]:
+def _candidates(client: Client, clauses: _Clauses) -> Iterator[tuple[str, NamedModel]]:
     """The models whose names match and that have a version that is not revoked, each with its name for the filter."""
     of_name = [one for one in clauses if (one["type"], one["key"]) == ("attribute", "name")]
     values = []
@@ -69,7 +69,7 @@ def _candidates(client: Client, clauses: _Clauses) -> Iterator[tuple[str, Model]
             values.extend(one["value"])
     exact = next((one["value"] for one in of_name if one["comparator"] == "="), None)
     for stored, versions in _versions_by_name(client, exact).items():
-        model = Model(client, stored, versions)
+        model = NamedModel(client, stored, versions)
         name = exact or _spelling(model, values)
         matches = (SearchUtils.get_comparison_func(one["comparator"])(name, one["value"]) for one in of_name)
         if all(matches) and not all(one.revoked for one in versions):
@@ -91,7 +91,7 @@ def _versions_by_name(client: Client, exact: str | None) -> dict[str, list[Liste
     return by_name
 
 
-def _spelling(model: Model, values: Sequence[str]) -> str:
+def _spelling(model: NamedModel, values: Sequence[str]) -> str:
     """A model's name as the filter writes it. By default, only other organisations' models have a prefix."""
     organisation, _, short = model.name.partition("/")
     first = next(filter(None, map(names.written_name, model.versions)), short)

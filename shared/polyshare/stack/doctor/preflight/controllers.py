@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from kubernetes.utils import parse_quantity
 
 from polyshare.jobs.argo.kubernetes import KubernetesApi, kind
-from polyshare.stack.doctor.cluster_access import Seen
+from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_controllers import DEPLOYMENTS, PRODUCTS, controllers, installed_products, kinds
 from polyshare.stack.doctor.cluster_gpus import NODES
 from polyshare.stack.doctor.machine import Finding
@@ -29,8 +29,8 @@ def check_controllers(cluster: KubernetesApi, variables: Variables) -> Iterator[
     installed = installed_products(cluster)
     is_terraforms = cluster.at("knative-ingress").get(DEPLOYMENTS, "traefik") is not None
     if installed == PRODUCTS and not is_terraforms:
-        yield from kinds(Seen(cluster))
-        yield from controllers(Seen(cluster))
+        yield from kinds(EarlierResults(cluster))
+        yield from controllers(EarlierResults(cluster))
         yield _check_ingress(cluster, variables)
         return
     cores = sum(parse_quantity(node["status"]["allocatable"]["cpu"]) for node in cluster.list(NODES))

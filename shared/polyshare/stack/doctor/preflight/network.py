@@ -15,7 +15,7 @@ from ipaddress import ip_network
 
 from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
 from polyshare.stack.doctor import api_server
-from polyshare.stack.doctor.api_server import CILIUM_POLICIES, POLICIES, SERVICES, Address, listed
+from polyshare.stack.doctor.api_server import CILIUM_POLICIES, POLICIES, SERVICES, SocketAddress, listed
 from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.preflight.probes import Probes
 from polyshare.stack.doctor.preflight.variables import Variables, assign
@@ -97,7 +97,7 @@ def judge_api_server(unlimited: Results, limited: Results, addresses: str) -> Fi
     return Finding(what, True, f"{addresses}; a pod connects under a policy that allows these addresses")
 
 
-def _create_policies(probes: Probes, addresses: list[Address], has_cilium: bool) -> None:
+def _create_policies(probes: Probes, addresses: list[SocketAddress], has_cilium: bool) -> None:
     guarded, limited = {"matchLabels": {"probe": "guarded"}}, {"matchLabels": {"probe": "limited"}}
     probes.create(POLICIES, "NetworkPolicy", "guarded", {"podSelector": guarded, "policyTypes": ["Ingress"]})
     rules: list[Object] = [{"ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]}]
@@ -111,7 +111,7 @@ def _create_policies(probes: Probes, addresses: list[Address], has_cilium: bool)
         probes.create(CILIUM_POLICIES, "CiliumNetworkPolicy", "limited", spec)
 
 
-def run_pods(probes: Probes, service: Address) -> tuple[Results, Results]:
+def run_pods(probes: Probes, service: SocketAddress) -> tuple[Results, Results]:
     """The results of the pods `open` and `limited`."""
     probes.start("server", _SERVER)
     probes.start("guarded", _SERVER)

@@ -1,0 +1,1 @@
+from tests.support.logged_in import alice, server  # noqa: F401
