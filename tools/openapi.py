@@ -146,8 +146,6 @@ def _operation(function: ApiFunction, route: Route) -> dict[str, Any]:
         operation["parameters"] = parameters
     if route.body is not None:
         named = {"$ref": _SCHEMAS + route.body.__name__} if _fields(route) else {"type": ["object", "array"]}
-        if route.body is dict[str, Any]:
-            named = {"type": "object"}
         content = {"schema": named, "example": shown["body"]}
         required = any(field.required for field in _fields(route))
         operation["requestBody"] = {"required": required, "content": {"application/json": content}}

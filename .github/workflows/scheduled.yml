@@ -30,6 +30,7 @@ jobs:
           - test-arm64
           - test-simulation
           - test-faults
+          - test-tables
     steps:
       - uses: actions/checkout@v4
         with:
