@@ -105,7 +105,7 @@ def server(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Sea
         for bucket in (INBOX, BLOBS):
             root.create_bucket(Bucket=bucket)
             for organisation in ("mine", "yours", "mine2"):
-                root.put_object(Bucket=bucket, AccessKey=f"{organisation}/set/file", Body=b"first")
+                root.put_object(Bucket=bucket, Key=f"{organisation}/set/file", Body=b"first")
         yield Seaweed(endpoint, root, settings)
     finally:
         process.terminate()
@@ -142,28 +142,28 @@ def refused(act: Callable[[], Any]) -> bool:
 
 
 def test_an_inbox_key_works_below_its_prefix(mine: Any) -> None:
-    mine.put_object(Bucket=INBOX, AccessKey="mine/a/b", Body=b"x")
-    assert mine.get_object(Bucket=INBOX, AccessKey="mine/a/b")["Body"].read() == b"x"
+    mine.put_object(Bucket=INBOX, Key="mine/a/b", Body=b"x")
+    assert mine.get_object(Bucket=INBOX, Key="mine/a/b")["Body"].read() == b"x"
     assert "mine/a/b" in [found["Key"] for found in mine.list_objects_v2(Bucket=INBOX, Prefix="mine/a/")["Contents"]]
-    upload = mine.create_multipart_upload(Bucket=INBOX, AccessKey="mine/a/c")["UploadId"]
-    part = mine.upload_part(Bucket=INBOX, AccessKey="mine/a/c", UploadId=upload, PartNumber=1, Body=b"y")
+    upload = mine.create_multipart_upload(Bucket=INBOX, Key="mine/a/c")["UploadId"]
+    part = mine.upload_part(Bucket=INBOX, Key="mine/a/c", UploadId=upload, PartNumber=1, Body=b"y")
     parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
-    mine.complete_multipart_upload(Bucket=INBOX, AccessKey="mine/a/c", UploadId=upload, MultipartUpload=parts)
-    mine.delete_object(Bucket=INBOX, AccessKey="mine/a/b")
+    mine.complete_multipart_upload(Bucket=INBOX, Key="mine/a/c", UploadId=upload, MultipartUpload=parts)
+    mine.delete_object(Bucket=INBOX, Key="mine/a/b")
 
 
 @pytest.mark.parametrize("key", ["yours/set/file", "mine2/set/file", "mine", "file", "mine/../yours/set/file"])
 def test_inbox_key_cannot_access_other_prefixes(server: Seaweed, mine: Any, key: str) -> None:
-    assert refused(lambda: mine.get_object(Bucket=INBOX, AccessKey=key))
-    assert refused(lambda: mine.head_object(Bucket=INBOX, AccessKey=key))
-    assert refused(lambda: mine.put_object(Bucket=INBOX, AccessKey=key, Body=b"evil"))
-    assert refused(lambda: mine.delete_object(Bucket=INBOX, AccessKey=key))
+    assert refused(lambda: mine.get_object(Bucket=INBOX, Key=key))
+    assert refused(lambda: mine.head_object(Bucket=INBOX, Key=key))
+    assert refused(lambda: mine.put_object(Bucket=INBOX, Key=key, Body=b"evil"))
+    assert refused(lambda: mine.delete_object(Bucket=INBOX, Key=key))
     assert refused(lambda: mine.delete_objects(Bucket=INBOX, Delete={"Objects": [{"Key": key}]}))
-    assert refused(lambda: mine.create_multipart_upload(Bucket=INBOX, AccessKey=key))
-    assert refused(lambda: mine.get_object_tagging(Bucket=INBOX, AccessKey=key))
-    assert refused(lambda: mine.copy_object(Bucket=INBOX, AccessKey="mine/stolen", CopySource=f"{INBOX}/{key}"))
+    assert refused(lambda: mine.create_multipart_upload(Bucket=INBOX, Key=key))
+    assert refused(lambda: mine.get_object_tagging(Bucket=INBOX, Key=key))
+    assert refused(lambda: mine.copy_object(Bucket=INBOX, Key="mine/stolen", CopySource=f"{INBOX}/{key}"))
     for organisation in ("yours", "mine2"):
-        found = server.root.get_object(Bucket=INBOX, AccessKey=f"{organisation}/set/file")
+        found = server.root.get_object(Bucket=INBOX, Key=f"{organisation}/set/file")
         assert found["Body"].read() == b"first"
 
 
@@ -193,10 +193,10 @@ def test_inbox_key_cannot_post_forms_to_other_prefixes(server: Seaweed, mine: An
 
 
 def test_inbox_key_cannot_access_other_buckets_or_bucket_settings(mine: Any) -> None:
-    assert refused(lambda: mine.get_object(Bucket=BLOBS, AccessKey="mine/set/file"))
-    assert refused(lambda: mine.put_object(Bucket=BLOBS, AccessKey="mine/set/file", Body=b"evil"))
+    assert refused(lambda: mine.get_object(Bucket=BLOBS, Key="mine/set/file"))
+    assert refused(lambda: mine.put_object(Bucket=BLOBS, Key="mine/set/file", Body=b"evil"))
     assert refused(lambda: mine.list_objects_v2(Bucket=BLOBS, Prefix="mine/"))
-    assert refused(lambda: mine.copy_object(Bucket=INBOX, AccessKey="mine/x", CopySource=f"{BLOBS}/mine/set/file"))
+    assert refused(lambda: mine.copy_object(Bucket=INBOX, Key="mine/x", CopySource=f"{BLOBS}/mine/set/file"))
     assert refused(lambda: mine.create_bucket(Bucket="evil"))
     assert refused(lambda: mine.delete_bucket(Bucket=INBOX))
     assert refused(lambda: mine.put_bucket_versioning(Bucket=INBOX, VersioningConfiguration={"Status": "Enabled"}))
@@ -231,11 +231,11 @@ def test_session_on_minio_has_only_its_prefix(server: Seaweed, minio: Minio) -> 
     settings = replace(server.settings, s3_endpoint=minio.endpoint, sts_endpoint=minio.endpoint, bucket_inbox=bucket)
     found = inbox_session(settings, StaticCredentials(*ROOT_KEY), "mine")
     mine = Mine(found.access_key, found.secret_key, found.session_token).client("s3", minio.endpoint)
-    mine.put_object(Bucket=bucket, AccessKey="mine/a", Body=b"x")
+    mine.put_object(Bucket=bucket, Key="mine/a", Body=b"x")
     assert mine.list_objects_v2(Bucket=bucket, Prefix="mine/")["KeyCount"] == 1
-    assert refused(lambda: mine.put_object(Bucket=bucket, AccessKey="yours/a", Body=b"x"))
+    assert refused(lambda: mine.put_object(Bucket=bucket, Key="yours/a", Body=b"x"))
     assert refused(lambda: mine.list_objects_v2(Bucket=bucket))
-    assert refused(lambda: mine.put_object(Bucket="sessions-blobs", AccessKey="mine/a", Body=b"x"))
+    assert refused(lambda: mine.put_object(Bucket="sessions-blobs", Key="mine/a", Body=b"x"))
     with pytest.raises(Misconfigured, match="signature we calculated does not match"):
         inbox_session(settings, StaticCredentials(ROOT_KEY[0], "wrong"), "mine")
 
@@ -267,4 +267,4 @@ def test_session_keys_without_valid_token_are_rejected(server: Seaweed) -> None:
     found = inbox_session(server.settings, StaticCredentials(*ROOT), "mine")
     for token in ("", found.session_token[:-4] + "AAAA"):
         client = Mine(found.access_key, found.secret_key, token).client("s3", server.endpoint)
-        assert refused(lambda client=client: client.get_object(Bucket=INBOX, AccessKey="mine/set/file"))  # type: ignore[misc]
+        assert refused(lambda client=client: client.get_object(Bucket=INBOX, Key="mine/set/file"))  # type: ignore[misc]
