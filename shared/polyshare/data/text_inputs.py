@@ -17,8 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data import encoding
-from polyshare.data.cells import words
+from polyshare.data.cells import moments, words
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table, distinct
@@ -53,7 +52,7 @@ def _dates(table: Table, name: str, options: Options, report: ReadingReport) -> 
             where = table.where(int(np.argmax(codes == at)), name)
             raise Unreadable(f"{where} has a time of day in an unknown form: write it as 2024-01-31 14:30:00")
     try:
-        days = encoding.days_of(table, name, None, options, report).astype("datetime64[D]")
+        days = moments.days_of(table, name, None, options, report).astype("datetime64[D]")
     except Unreadable as error:  # `translate` has no --param, and Parquet stores periods as numbers
         raise Unreadable(f"{error}. Without parameters, save the column as texts such as 2024-01-31") from error
     texts = [standard[code] or str(day).replace("NaT", "") for code, day in zip(codes, days, strict=True)]

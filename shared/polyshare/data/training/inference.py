@@ -13,7 +13,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data import encoding
-from polyshare.data.cells import dates, numbers, times, words
+from polyshare.data.cells import dates, moments, numbers, times, words
 from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files.grid import TOTAL
@@ -204,7 +204,7 @@ def _date(tables: Sequence[Table], name: str, common_order: Callable[[], str | N
     order = fitting[0] if len(fitting) == 1 else None
     if len(fitting) == 2:
         order = common_order()
-    days = joined([encoding.moments_of(table, name, order, options) for table in tables])
+    days = joined([moments.moments_of(table, name, order, options) for table in tables])
     found: Encoding = [{"column": name, "time": "days", "missing": float(np.nanmedian(days))}]
     if order:
         found[0]["order"] = order
