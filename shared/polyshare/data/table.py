@@ -37,6 +37,7 @@ class Table:
     nominal: frozenset[str] = frozenset()  # columns that the file declares as categories, even if they have numbers
     # If the format has nulls: by column, the lines whose empty cell is an empty text, and not a null.
     empty_texts: Mapping[str, Sequence[int]] | None = field(default=None, compare=False)
+    zones: Mapping[str, str] = field(default_factory=dict)  # of the columns whose type states one, as in Parquet
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
     conventions: Conventions | None = field(default=None, compare=False)  # of rows that a model answers
     # Columns as the file has them, where `columns` has other names or types: arrays of Arrow, or of JSON's values.

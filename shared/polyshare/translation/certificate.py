@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 import rfc8785
@@ -78,6 +78,9 @@ class Environments(msgspec.Struct, frozen=True):
     provider: Literal["CPUExecutionProvider"] = "CPUExecutionProvider"
 
 
+_Pair = Annotated[list[float], msgspec.Meta(min_length=2, max_length=2)]
+
+
 class Input(msgspec.Struct, frozen=True):
     name: str
     dtype: str
@@ -99,6 +102,9 @@ class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
     cycles: int | None = None  # of the wave in a day, week or year
     word: str | None = None  # its TF-IDF weight in the cell's text
     idf: float | None = None
+    bounds: _Pair | None = None  # of the training's numbers: rounded, and without the extremes
+    zone: str | None = None  # of the training's times, such as Europe/Vienna
+    offsets: list[str] | None = None  # of the training's times, such as +01:00, if they had no named zone
 
 
 class TextRule(msgspec.Struct, frozen=True, omit_defaults=True):

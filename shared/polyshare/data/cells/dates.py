@@ -12,16 +12,14 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.cells import stamps, words
+from polyshare.data.cells import stamps, words, zones
 from polyshare.data.options import Options
 from polyshare.data.table import Table, distinct
 
 ORDERS = ("dmy", "mdy", "ymd")
-_CLOCK = r"(?:T|,? +(?:at )?)\d\d?:\d\d(?::\d\d(?:[.,:]\d+)?)?(?:.?[ap]\.?m\.?)?"
-_ZONE = r"(?: [a-z]+/[\w/]+| ?[a-z]{1,4})?"  # Europe/Vienna, CET
-_OFFSET = r"(?: ?[-+][\d:]{2,5}(?: [a-z]{1,5}| [-+]\d+)?)?"  # +01:00, and Go's +0100 CET
-_ZONE_IN_BRACKETS = r"(?: ?\[[\w/+-]+\]| \([a-z ]+\))?"  # of Java and JavaScript
-_TIME = f"(?i){_CLOCK}{_ZONE}{_OFFSET}{_ZONE_IN_BRACKETS}"
+_CLOCK = r"(?:T|,? +(?:at )?)\d\d?:\d\d(?::\d\d(?:[.,:]\d+)?)?"
+_HALF = r".?[ap]\.?m\.?"
+_TIME = f"(?i){_CLOCK}(?:{zones.NAME}|{_HALF})?{zones.SUFFIX}"  # America/Lima doesn't start with "am"
 _NAMES = (
     "january januar janvier enero", "february februar février febrero", "march märz mrz mars marzo",
     "april avril abril", "may mai mayo", "june juni juin junio", "july juli juillet julio", "august août agosto",

@@ -7,9 +7,9 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data.cells import dates, times, words
+from polyshare.data.cells import dates, times, words, zones
 from polyshare.data.options import Options
-from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted
+from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted, listed
 from polyshare.data.table import Table
 
 
@@ -19,10 +19,12 @@ def times_of(
     """A column of dates or times, in days."""
     first = features[0]
     if "part" in first:
-        return days_of(table, name, first.get("order"), options, report)
+        days = days_of(table, name, first.get("order"), options, report)
+        _note_zones(table, name, times.after_date(table.columns[name]), report)
+        return days
     if first["time"] == "hour":
         return _hours_of(table, name, options) / times.HOURS
-    days = moments_of(table, name, first.get("order"), options, report)
+    days = moments_of(table, name, first, options, report)
     uses_hours = any(one["time"] == "hour" for one in features)
     if uses_hours and not np.any(days % 1 > 0):
         report.notice(f"the model uses the time of day, and all dates in column {name!r} of {table.file} mean midnight")
@@ -92,8 +94,82 @@ def _dates_advice(orders: Sequence[str]) -> str:
 
 
 def moments_of(
-    table: Table, name: str, trained: str | None, options: Options, report: ReadingReport | None = None
+    table: Table, name: str, feature: Mapping[str, Any], options: Options, report: ReadingReport | None = None
 ) -> np.ndarray:
-    """Like `days_of`, with the time of day as a fraction. A date without a time means midnight."""
-    hours = np.nan_to_num(times.after_date(table.columns[name]))
-    return np.asarray(days_of(table, name, trained, options, report) + hours / times.HOURS)
+    """Like `days_of`, with the time of day as a fraction. A date without a time means midnight.
+
+    `feature` has the `order` and the local time of the training data, as far as they are known.
+    """
+    days = days_of(table, name, feature.get("order"), options, report)
+    clocks = times.after_date(table.columns[name])
+    minutes = clocks.minutes
+    if "zone" in feature or "offsets" in feature:
+        shifts = _shifts(table, name, days, clocks, feature)
+        further_days = np.where(shifts == 0, 0, (minutes + shifts) // zones.DAY)
+        days, minutes = days + further_days, minutes + shifts - further_days * zones.DAY
+    elif report is not None:
+        _note_zones(table, name, clocks, report)
+    return np.asarray(days + np.nan_to_num(times.hours_of(minutes, clocks.seconds)) / times.HOURS)
+
+
+def local_time_of(tables: Sequence[Table], name: str, order: str | None, options: Options) -> dict[str, Any]:
+    """The keys with which a feature records the zone or the offsets of a column. Empty if its times have no zones."""
+    names = {table.zones[name] for table in tables if name in table.zones}
+    offsets: set[str] = set()
+    are_resolved = True
+    for table in tables:
+        clocks = times.after_date(table.columns[name])
+        stated = list(clocks.by_zone())
+        if not stated:
+            continue
+        written = days_of(table, name, order, options) * zones.DAY + clocks.minutes
+        for zone, rows in stated:
+            offsets.update(zone.labels(written[rows])[0])
+            if zone.name:
+                names.add(zone.name)
+            elif np.isnan(zone.offset):
+                are_resolved = False
+    if len(names) == 1 and are_resolved:
+        return {"zone": names.pop()}
+    return {"offsets": sorted(offsets)} if offsets else {}
+
+
+def _shifts(table: Table, name: str, days: np.ndarray, clocks: times.Clocks, feature: Mapping[str, Any]) -> np.ndarray:
+    """The minutes to add to each row's time for the feature's local time. Raises Unreadable if that is unknown."""
+    found = np.zeros(len(table))
+    written = days * zones.DAY + clocks.minutes
+    for zone, rows in clocks.by_zone():
+        dated = rows[~np.isnan(written[rows])]  # a word for a missing value can look like a time
+        found[dated] = zones.shifts(zone, written[dated], feature)
+        if len(unknown := dated[np.isnan(found[dated])]):
+            raise Unreadable(f"{table.where(unknown[0], name)} has the zone {zone.text}, {_zone_problem(feature)}")
+    return found
+
+
+def _zone_problem(feature: Mapping[str, Any]) -> str:
+    """Why a time can't be converted, and what to do."""
+    without_zone = "without a zone, as in 2024-01-31T17:30"
+    if zones.target_of(feature) is not None:
+        local = feature.get("zone") or feature["offsets"][0]
+        return (
+            "which is unknown or ambiguous at that time. Write its offset, as in 2024-01-31T17:30+01:00, or write the "
+            f"local time of the training ({local}) {without_zone}"
+        )
+    if "zone" in feature:
+        return (
+            f"but this machine doesn't know the training's zone {feature['zone']}. Install the package tzdata, or "
+            f"write the local time {without_zone}"
+        )
+    offsets = feature["offsets"]
+    return (
+        f"which can't be converted: the training data had {listed(offsets)}, and no zone's name. Write the local time "
+        f"with such an offset, as in '2024-01-31 17:30 {listed(offsets[:1])}', or {without_zone}"
+    )
+
+
+def _note_zones(table: Table, name: str, clocks: times.Clocks, report: ReadingReport) -> None:
+    """Report the zones that a model ignores."""
+    for zone, rows in clocks.by_zone():
+        text = "UTC" if zone.offset == 0 else zone.text
+        detail = f" with the zone {text}, counted as written, because the model records no zone"
+        report.count(len(rows), "time", detail, table.where(rows[0], name), (table.file, name, text))

@@ -11,6 +11,7 @@ _IS_USUAL = r"^\d{4}-\d\d-\d\d(?:[Tt ]\d\d:|$)"
 _DATE = r"^\s*(\d{1,4}[-/.]\w{1,3}[-/.]\d{2,4}|\d\d[A-Za-z]{3}\d{4})"
 _HOUR, _SIXTY = r"([01]\d|2[0-4])", r"([0-5]\d)"
 _REST = r"(\D.*)?$"  # such as a fraction or a zone
+_OFFSET = r"([-+]\d\d:?\d\d)\s*$"
 # Patterns and their replacements, in this order. They work in both Python and Arrow.
 _REWRITES = (
     (r"^\s*(\d\d?:\d\d(?::[\d.]+)?(?: ?[AaPp][Mm])?),? +(.*\d\d)\s*$", r"\2 \1"),  # the time before the date
@@ -19,9 +20,11 @@ _REWRITES = (
     (r"^\s*((?:19|20)\d\d)(\d\d)(\d\d)([-_Tt ]\d)", r"\1-\2-\3\4"),  # 20250131_173000
     (r"^\s*(\d{4})[_:](\d\d)[_:](\d\d)", r"\1-\2-\3"),  # 2025:01:31
     (rf"{_DATE}[_:](\d\d:\d\d)", r"\1 \2"),  # 31/Jan/2025:17:30:00
+    (rf"{_DATE}[Tt]{_HOUR}{_SIXTY}{_OFFSET}", r"\1 \2:\3\4"),  # T1730-0500
+    (rf"{_DATE}[Tt]{_HOUR}{_OFFSET}", r"\1 \2:00\3"),  # T17+01:00
     (rf"{_DATE}[-_Tt ]{_HOUR}[-_.]?{_SIXTY}[-_.]?{_SIXTY}{_REST}", r"\1 \2:\3:\4\5"),  # 17-30-00
     (rf"{_DATE}[-_Tt ]{_HOUR}[-_.h]?{_SIXTY}([Zz+ ].*)?$", r"\1 \2:\3\4"),  # 17h30
-    (rf"{_DATE}[-_Tt ]{_HOUR}[Zz]?\s*$", r"\1 \2:00"),  # only the hour
+    (rf"{_DATE}[-_Tt ]{_HOUR}([Zz]?)\s*$", r"\1 \2:00\3"),  # only the hour
 )
 
 

@@ -2,34 +2,66 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.cells import dates, stamps
+from polyshare.data.cells import dates, stamps, zones
 from polyshare.data.table import Cells, distinct, flags
 
 HOURS = 24
 PERIODS = {"hour": HOURS, "weekday": 7, "month": 12}
-_CLOCK = r"(?P<hour>\d\d?):(?P<minute>[0-5]\d)(?::(?P<second>[0-6]\d(?:\.\d+)?))?(?:.?(?P<half>[ap])\.?m\.?)?"
+_CLOCK = r"(?P<hour>\d\d?):(?P<minute>[0-5]\d)(?::(?P<second>[0-6]\d(?:\.\d+)?))?"
+_HALF = r".?(?P<half>[ap])\.?m\.?"
+# A name such as America/Lima doesn't start with "am".
+_AFTER_DATE = rf"(?i)[t\s]{_CLOCK}(?:[,:]\d+)?(?:(?P<name>{zones.NAME})|{_HALF})?(?P<rest>.*)"
+_ALONE = rf"(?i)^\s*{_CLOCK}(?:{_HALF})?\s*$"
 _WAVES = {"sin": np.sin, "cos": np.cos}
 _WAVE_DIGITS = 9  # so that sin(π) is 0, and all platforms get the same number
 
 
-def after_date(cells: Cells) -> np.ndarray:
-    """The hours since midnight of each cell's time, as written and whatever its time zone. NaN without a time."""
-    values, codes = distinct(cells)
-    return np.asarray(_hours(stamps.usual(values), rf"[t\s]{_CLOCK}")[codes])
+@dataclass(frozen=True)
+class Clocks:
+    """The time of day in each cell of a column, as written. `minutes` and `seconds` are NaN without a time."""
+
+    minutes: np.ndarray  # whole ones, since midnight
+    seconds: np.ndarray
+    suffixes: list[str]  # the different texts that follow the times
+    codes: np.ndarray  # the position of each cell's suffix
+
+    def by_zone(self) -> Iterator[tuple[zones.Stated, np.ndarray]]:
+        """Each zone that cells state, with the rows of these cells."""
+        stated = {code: zone for code, suffix in enumerate(self.suffixes) if (zone := zones.stated(suffix))}
+        if stated:
+            ends = np.cumsum(np.bincount(self.codes))
+            rows = np.split(np.argsort(self.codes, kind="stable"), ends)
+            yield from ((zone, rows[code]) for code, zone in stated.items())
+
+
+def after_date(cells: Cells) -> Clocks:
+    """The times in cells that have dates."""
+    values, rows = distinct(cells)
+    found = pc.extract_regex(stamps.usual(values), _AFTER_DATE)
+    joined = pc.binary_join_element_wise(pc.struct_field(found, "name"), pc.struct_field(found, "rest"), "")
+    suffixes, codes = distinct(pa.chunked_array([joined.fill_null("")]))
+    return Clocks(_minutes(found)[rows], _number(found, "second")[rows], suffixes.to_pylist(), codes[rows])
+
+
+def hours_of(minutes: np.ndarray, seconds: np.ndarray) -> np.ndarray:
+    """The hours since midnight, from the fields of `Clocks`."""
+    return np.asarray(minutes // 60 + minutes % 60 / 60 + seconds / 3600)
 
 
 def alone(cells: Cells) -> np.ndarray:
     """The hours since midnight of cells that have only a time, such as 17:30, 17.30.00 or 5:30 pm; else NaN."""
     values, codes = distinct(cells)
     with_colons = pc.replace_substring_regex(values, r"^\s*(\d\d?)\.(\d\d)\.(\d\d)\s*$", r"\1:\2:\3")
-    hours = _hours(with_colons, rf"^\s*{_CLOCK}\s*$")[codes]
+    found = pc.extract_regex(with_colons, _ALONE)
+    hours = hours_of(_minutes(found), _number(found, "second"))[codes]
     return np.where(hours <= HOURS, hours, np.nan)
 
 
@@ -53,14 +85,14 @@ def feature(days: np.ndarray, described: Mapping[str, Any]) -> np.ndarray:
     return np.asarray(np.round(_WAVES[described["wave"]](angle), _WAVE_DIGITS))
 
 
-def _hours(texts: Any, pattern: str) -> np.ndarray:
-    found = pc.extract_regex(pc.utf8_lower(texts), pattern)
-
-    def number(name: str) -> np.ndarray:
-        digits = pc.utf8_lpad(pc.struct_field(found, name), 1, "0")
-        return np.asarray(digits.cast(pa.float64()).to_numpy(zero_copy_only=False))
-
-    half = pc.struct_field(found, "half").fill_null("")
-    hour = number("hour")
+def _minutes(found: Any) -> np.ndarray:
+    """The whole minutes since midnight in the matches of a pattern with a clock."""
+    half = pc.utf8_lower(pc.struct_field(found, "half").fill_null(""))
+    hour = _number(found, "hour")
     hour = np.where(flags(pc.equal(half, "")), hour, hour % 12 + 12 * flags(pc.equal(half, "p")))
-    return np.asarray(hour + number("minute") / 60 + number("second") / 3600)
+    return np.asarray(60 * hour + _number(found, "minute"))
+
+
+def _number(found: Any, group: str) -> np.ndarray:
+    digits = pc.utf8_lpad(pc.struct_field(found, group), 1, "0")
+    return np.asarray(digits.cast(pa.float64()).to_numpy(zero_copy_only=False))

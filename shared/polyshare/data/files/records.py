@@ -14,7 +14,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.files import delimited, grid, header
+from polyshare.data.files import delimited, grid, header, timestamps
 from polyshare.data.files.charsets import Text
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
@@ -64,6 +64,7 @@ def of_arrow(file: str, found: Any, report: ReadingReport, first: int = 1, *, or
     columns = sorted(pairs, key=lambda pair: pair[0] not in index)  # pandas stores its index last
     empty = {name: _empty_rows(column) + first for name, column in zip(found.column_names, found.columns, strict=True)}
     table = _table(file, columns, np.arange(first, first + len(found)), report, empty)
+    table = replace(table, zones=timestamps.zones_of(found.schema))
     if not originals:
         return table
     return replace(table, originals=dict(zip(found.column_names, map(_decoded, found.columns), strict=True)))
@@ -280,8 +281,8 @@ def _cells(column: Cells) -> Cells | None:
         return column
     if pa.types.is_boolean(column.type):
         column = pc.if_else(column, "True", "False")
-    elif pa.types.is_timestamp(column.type) and column.type.tz in ("UTC", "+00:00"):
-        column = column.cast(pa.timestamp(column.type.unit))  # needs no database of time zones
+    elif pa.types.is_timestamp(column.type) and column.type.tz:
+        column = timestamps.with_offsets(column)
     try:
         return column.cast(pa.string()).fill_null("")
     except (pa.ArrowInvalid, pa.ArrowNotImplementedError):

@@ -204,10 +204,12 @@ def _date(tables: Sequence[Table], name: str, common_order: Callable[[], str | N
     order = fitting[0] if len(fitting) == 1 else None
     if len(fitting) == 2:
         order = common_order()
-    days = joined([moments.moments_of(table, name, order, options) for table in tables])
-    found: Encoding = [{"column": name, "time": "days", "missing": float(np.nanmedian(days))}]
+    first: Feature = {"column": name, "time": "days", **moments.local_time_of(tables, name, order, options)}
     if order:
-        found[0]["order"] = order
+        first["order"] = order
+    days = joined([moments.moments_of(table, name, first, options) for table in tables])
+    first["missing"] = float(np.nanmedian(days))
+    found = [first]
     different = np.unique(days[~np.isnan(days)])
     is_monthly = len(different) > 1 and np.diff(different).min() >= _MIN_MONTH  # its weekdays are accidents
     for cycle, span in _MIN_SPANS.items():

@@ -61,7 +61,7 @@ def times_of(tables: Sequence[Table], name: str, options: Options, order: str | 
     tables = [_only(table, name) for table in tables]
     if has_dates(tables, name, options):
         order = order or inference.date_order(tables, [name], options)
-        return inference.joined([moments.moments_of(table, name, order, options) for table in tables])
+        return inference.joined([moments.moments_of(table, name, {"order": order}, options) for table in tables])
     if inference.has_times([table.head(_HEAD) for table in tables], name, options):
         return times.alone(column(tables, name))
     return inference.joined([encoding.numbers_of(table, name, "", options, ReadingReport()) for table in tables])

@@ -281,4 +281,5 @@ def _with_columns_of(main: Table, table: Table) -> Table:
     if further := table.columns.keys() - own_names - table.unnamed:
         raise Unreadable(f"{table.file} has a further column {next(iter(further))[:80]!r}")
     columns = {name: table.columns[own] for name, own in zip(main.columns, own_names, strict=True)}
-    return replace(table, columns=columns, unnamed=main.unnamed)
+    zones = {name: table.zones[own] for name, own in zip(main.columns, own_names, strict=True) if own in table.zones}
+    return replace(table, columns=columns, unnamed=main.unnamed, zones=zones)
