@@ -30,7 +30,7 @@ def check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: 
     """Warn of codes that the parameter `missing` lacks."""
     places: dict[float, list[str]] = {}
     for name, values in columns.items():
-        for code in _codes(values):
+        for code in among(values):
             places.setdefault(code, []).append(name)
     items = list(options.missing or ())
     for code, names in places.items():
@@ -74,7 +74,7 @@ def _check_ordinary_values(
         )
 
 
-def _codes(values: np.ndarray) -> list[float]:
+def among(values: np.ndarray) -> list[float]:
     """The smallest and the largest value, if they look like codes and are far from the others."""
     extremes = sorted({float(np.fmin.reduce(values)), float(np.fmax.reduce(values))})
     suspects = [one for one in extremes if _CODE.fullmatch(_text(one))]

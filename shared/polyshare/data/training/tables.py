@@ -18,7 +18,7 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Topic, Unreadable, as_typed, listed
 from polyshare.data.table import Table
-from polyshare.data.training import identifiers, inference, keys, target_column, time_column, vocabulary
+from polyshare.data.training import identifiers, inference, keys, ranges, target_column, time_column, vocabulary
 from polyshare.data.training.splitting import Chooser
 from polyshare.data.training.target import TargetColumn, has_classes
 
@@ -104,7 +104,7 @@ class Tables:
                 self._check_values(table, rows, plain, finite=fill)
             if words:
                 weights[split] = vocabulary.weights(tables, words, self.report)
-        return Features(plain + words, x, weights)
+        return Features(ranges.with_bounds(plain, x["train"]) + words, x, weights)
 
     def _infer(self, *, fill: bool, sparse: bool) -> tuple[Encoding, Encoding, np.ndarray]:
         """The features other than words, the words, and the training rows without the words."""

@@ -81,6 +81,11 @@ def has_time_name(name: str) -> bool:
     return _TIME_NAME.fullmatch(key(name)) is not None
 
 
+def keeps_growing(values: np.ndarray, name: str) -> bool:
+    """Whether a column of finite numbers is a clock, so that new rows will lie beyond its values."""
+    return _are_unix_times(values) or (has_time_name(name) and is_sorted(values))
+
+
 def _can_be_read(tables: Sequence[Table], name: str, options: Options) -> bool:
     return keys.has_dates(tables, name, options) or inference.has_times(tables, name, options)
 
