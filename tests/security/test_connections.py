@@ -20,7 +20,7 @@ POST = b"POST / HTTP/1.1\r\nhost: here\r\ncontent-length: 12\r\n\r\n"
 
 
 class Impatient(LimitedProtocol):
-    patience = 0.4
+    patience, idle_seconds = 0.4, 2
 
 
 async def app(scope: Any, receive: Any, send: Any) -> None:
@@ -36,6 +36,7 @@ async def app(scope: Any, receive: Any, send: Any) -> None:
 def port() -> Iterator[int]:
     listener = socket.create_server(("127.0.0.1", 0))
     server = uvicorn.Server(uvicorn.Config(app, http=Impatient, lifespan="off", log_config=None, access_log=False))
+    server.config.timeout_keep_alive = 0.1
     thread = threading.Thread(target=server.run, args=([listener],))
     thread.start()
     try:
@@ -71,6 +72,14 @@ def test_incomplete_request_times_out(port: int, pieces: tuple[bytes, ...]) -> N
 
 def test_empty_lines_do_not_keep_a_connection_open(port: int) -> None:
     assert exchange(port, GET + b"\r\n", b"\r\n", pause=0.1).endswith(b"ok")
+
+
+def test_idle_connection_outlasts_the_other_limits_unless_the_server_is_crowded(port, monkeypatch):
+    request, last = GET + b"\r\n", GET + b"connection: close\r\n\r\n"
+    assert exchange(port, request, last, pause=2 * Impatient.patience).count(b"ok") == 2
+
+    monkeypatch.setattr(Impatient, "most_idle", 0)
+    assert exchange(port, request, last, pause=2 * Impatient.patience).count(b"ok") == 1
 
 
 def test_slow_upload_and_slow_response_succeed(port: int) -> None:

@@ -19,12 +19,18 @@ class LimitedProtocol(HttpToolsProtocol):
 
     patience = 30.0  # seconds for all headers, and between two pieces of a body
     most_headers = 64 * 1024  # bytes
+    # Seconds between two requests. A proxy must close first, or it may send a request that gets no answer: Knative's
+    # keeps an idle connection for 90 seconds, and Caddy for 120.
+    idle_seconds = 125
+    most_idle = 256  # connections; beyond that, uvicorn's short limit applies, so that file descriptors remain
 
     _timer: asyncio.TimerHandle
+    _deadline: float  # each request moves it twice, which is cheaper than a new timer
     _headers: int | None = None  # size so far, until the headers are complete
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
+        self._wait(self.patience)
         self._timer = self.loop.call_later(self.patience, self._check)
 
     def connection_lost(self, exc: Exception | None) -> None:
@@ -33,6 +39,7 @@ class LimitedProtocol(HttpToolsProtocol):
 
     def on_message_begin(self) -> None:
         self._headers = 0
+        self._wait(self.patience)
         super().on_message_begin()
 
     def on_headers_complete(self) -> None:
@@ -46,20 +53,24 @@ class LimitedProtocol(HttpToolsProtocol):
             if self._headers > self.most_headers and not self.transport.is_closing():
                 self.send_400_response("The request's headers are too long.")
         elif self.cycle is not None and not self.cycle.response_complete:
-            self._restart_timer()
+            self._wait(self.patience)
 
     def on_response_complete(self) -> None:
+        is_crowded = len(self.connections) > self.most_idle
+        self.timeout_keep_alive = self.config.timeout_keep_alive if is_crowded else self.idle_seconds
         super().on_response_complete()
-        self._restart_timer()
+        self._wait(self.timeout_keep_alive)
 
-    def _restart_timer(self) -> None:
-        self._timer.cancel()
-        self._timer = self.loop.call_later(self.patience, self._check)
+    def _wait(self, seconds: float) -> None:
+        self._deadline = self.loop.time() + seconds
 
     def _check(self) -> None:
-        """Close the connection, unless the client is waiting for the server."""
+        """Close the connection after the deadline, unless the client is waiting for the server."""
         answering = self.cycle is not None and not self.cycle.response_complete and not self.cycle.more_body
         if answering or self.flow.read_paused:
-            self._restart_timer()
+            self._wait(self.patience)
+        remaining = self._deadline - self.loop.time()
+        if remaining > 0:
+            self._timer = self.loop.call_later(min(remaining, self.patience), self._check)
         else:
             self.transport.close()
