@@ -101,14 +101,17 @@ def as_model(predictor):
     return SimpleNamespace(predictor=predictor, columns=predictor.columns, classes=predictor.classes, **identity)
 
 
-def call(model, path, *, token="", method=None, **request):
+def call(model, path, *, token="", method=None, telemetry=None, **request):
     """One request to the server's application, in this process. `model` can also be a function that returns it."""
     current = model if callable(model) else lambda: model
+    application = Application(current, token, telemetry or Telemetry())
 
     async def send():
-        transport = httpx.ASGITransport(Application(current, token, Telemetry()))
+        transport = httpx.ASGITransport(application)
         async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as client:
             has_body = "json" in request or "content" in request
             return await client.request(method or ("POST" if has_body else "GET"), path, **request)
 
-    return asyncio.run(send())
+    answer = asyncio.run(send())
+    application.log_buffer.flush()
+    return answer

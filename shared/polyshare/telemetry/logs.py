@@ -6,17 +6,19 @@ strings, bodies or signed URLs. Credentials in messages of libraries are masked.
 
 from __future__ import annotations
 
-import json
 import logging
 import re
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from datetime import UTC, datetime
+from functools import lru_cache
 from types import MappingProxyType
+from typing import TextIO
 
-from opentelemetry.trace import get_current_span
+import msgspec
+from opentelemetry.trace import SpanContext, get_current_span
 
 _SECRETS = re.compile(
     r"(?P<before>\b(?:bearer|basic)\s+|[?&]x-amz-(?:signature|credential|security-token)=|\b(?:password|token|secret)=|"
@@ -24,6 +26,17 @@ _SECRETS = re.compile(
     re.IGNORECASE,
 )
 _about: ContextVar[Mapping[str, str]] = ContextVar("about", default=MappingProxyType({}))
+_encoder = msgspec.json.Encoder(enc_hook=str)
+_log = logging.getLogger("polyshare")
+
+
+class Entry(msgspec.Struct):
+    """The content of a log line."""
+
+    created: float  # in Unix seconds
+    message: str
+    fields: Mapping[str, object]
+    span: SpanContext
 
 
 @contextmanager
@@ -46,14 +59,29 @@ def current() -> Mapping[str, str]:
     return _about.get()
 
 
+def write(entries: Iterable[Entry]) -> None:
+    """Log frequent lines, such as those of requests, with the severity INFO.
+
+    JSON for standard output bypasses the records of `logging`, which take as long as a small prediction.
+    """
+    if not _log.isEnabledFor(logging.INFO):
+        return
+    match _log.handlers + _log.root.handlers:
+        case [_JsonOutput() as output]:
+            output.write(b"\n".join([_as_json("INFO", entry) for entry in entries]).decode())
+        case _:
+            for entry in entries:
+                _log.info(entry.message, extra={"fields": entry.fields, "span": entry.span})
+
+
 def configure(*, as_json: bool) -> None:
     """Log to standard output. Libraries log only warnings, because httpx logs URLs."""
-    handler = logging.StreamHandler(sys.stdout)
+    handler = _JsonOutput(sys.stdout) if as_json else logging.StreamHandler(sys.stdout)
     handler.setFormatter(Json() if as_json else Plain("%(asctime)s %(levelname)s %(message)s"))
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(logging.WARNING)
-    logging.getLogger("polyshare").setLevel(logging.INFO)
+    _log.setLevel(logging.INFO)
 
 
 class Plain(logging.Formatter):
@@ -68,21 +96,13 @@ class Json(logging.Formatter):
     """One JSON object per line, with the fields of `extra={"fields": {…}}`."""
 
     def format(self, record: logging.LogRecord) -> str:
-        trace = get_current_span().get_span_context()
-        line: dict[str, object] = {
-            "time": datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds"),
-            "severity": record.levelname,
-            "message": record.getMessage(),
-            **_about.get(),
-            **getattr(record, "fields", {}),
-        }
-        if trace.is_valid:
-            line |= {"trace_id": f"{trace.trace_id:032x}", "span_id": f"{trace.span_id:016x}"}
+        fields = dict(getattr(record, "fields", {}))
         if record.name != "polyshare":
-            line["logger"] = record.name
+            fields["logger"] = record.name
         if record.exc_info:
-            line["error"] = self.formatException(record.exc_info)
-        return json.dumps({name: _clean(value) for name, value in line.items()}, ensure_ascii=False, default=str)
+            fields["error"] = self.formatException(record.exc_info)
+        span = getattr(record, "span", None) or get_current_span().get_span_context()
+        return _as_json(record.levelname, Entry(record.created, record.getMessage(), fields, span)).decode()
 
 
 def without_secrets(text: str) -> str:
@@ -90,5 +110,37 @@ def without_secrets(text: str) -> str:
     return _SECRETS.sub(lambda match: match["before"] + "***", text)
 
 
-def _clean(value: object) -> object:
-    return without_secrets(value) if isinstance(value, str) else value
+class _JsonOutput(logging.StreamHandler[TextIO]):
+    """A handler that also takes finished lines."""
+
+    def write(self, lines: str) -> None:
+        assert self.lock is not None
+        with self.lock, suppress(OSError, ValueError):  # as in `logging`, a full or closed output fails no request
+            self.stream.write(lines + "\n")
+            self.stream.flush()
+
+
+def _as_json(severity: str, entry: Entry) -> bytes:
+    second, millisecond = divmod(int(entry.created * 1000), 1000)
+    line: dict[str, object] = {
+        "time": f"{_clock(second)}.{millisecond:03}+00:00",
+        "severity": severity,
+        "message": _clean(entry.message),
+    }
+    for name, value in {**_about.get(), **entry.fields}.items():
+        line[name] = _clean(value) if isinstance(value, str) else value
+    if entry.span.is_valid:
+        line["trace_id"] = entry.span.trace_id.to_bytes(16).hex()
+        line["span_id"] = entry.span.span_id.to_bytes(8).hex()
+    return _encoder.encode(line)
+
+
+@lru_cache(maxsize=1)
+def _clock(second: int) -> str:
+    return f"{datetime.fromtimestamp(second, UTC):%Y-%m-%dT%H:%M:%S}"
+
+
+@lru_cache(maxsize=64)  # most lines repeat their texts
+def _clean(text: str) -> str:
+    """The text without credentials, and with lone surrogates escaped, which UTF-8 can't encode."""
+    return without_secrets(text).encode(errors="backslashreplace").decode()

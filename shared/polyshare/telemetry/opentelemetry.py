@@ -11,6 +11,9 @@ from collections.abc import Callable, Mapping
 
 from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.trace import Span, SpanKind
+
+from polyshare.telemetry import tracing
 
 _SECONDS = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 120.0)
 _ENTRIES = (1, 2, 5, 10, 20, 50, 100, 200, 500)
@@ -36,6 +39,7 @@ class Telemetry:
         self.tracer = self._spans.get_tracer("polyshare")
         self.instruments: dict[str, Callable[[float, Mapping[str, str | float]], None]] = {}  # if metrics are exported
         self._closing: list[Callable[[], object]] = [self._spans.shutdown]
+        self.records_spans = "OTEL_TRACES_SAMPLER" in environ  # its decision is passed on, also without an export
         try:
             if _is_exported(environ, "TRACES"):
                 self._export_spans()
@@ -43,6 +47,12 @@ class Telemetry:
                 self._export_metrics()
         except ImportError as error:
             _log.warning("no telemetry is exported: %s is not installed: pip install polyshare[telemetry]", error.name)
+
+    def start_span(self, name: str, traceparent: str | None, kind: SpanKind) -> Span:
+        """A child of the span in a W3C header, or the first span of a new trace."""
+        if self.records_spans:
+            return self.tracer.start_span(name, tracing.below(traceparent), kind)
+        return tracing.unrecorded_span(traceparent)
 
     def measure(self, name: str, value: float, **attributes: str | float) -> None:
         """Record a value of one of `METRICS`."""
@@ -65,6 +75,7 @@ class Telemetry:
         from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
         self._spans.add_span_processor(BatchSpanProcessor(OTLPSpanExporter()))
+        self.records_spans = True
 
     def _export_metrics(self) -> None:
         from opentelemetry.exporter.otlp.proto.http.metric_exporter import OTLPMetricExporter

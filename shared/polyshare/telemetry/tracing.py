@@ -5,10 +5,13 @@ Rows that cause later work store the current trace as text.
 
 from __future__ import annotations
 
+import random
 from contextlib import AbstractContextManager
 
 from opentelemetry import context, trace
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
+
+_NEW_TRACE = trace.TraceFlags(trace.TraceFlags.SAMPLED | 0x02)  # the second flag says that the trace's id is random
 
 
 def traceparent() -> str | None:
@@ -21,6 +24,16 @@ def traceparent() -> str | None:
 def below(traceparent: str | None) -> context.Context:
     """The context for a child of this span; for a new trace if the text is missing or malformed."""
     return TraceContextTextMapPropagator().extract({"traceparent": traceparent or ""})
+
+
+def unrecorded_span(traceparent: str | None) -> trace.Span:
+    """A span that has only its ids: a child of this span, or the first of a new trace."""
+    parent = trace.get_current_span(below(traceparent)).get_span_context() if traceparent else None
+    if parent is not None and parent.is_valid:
+        trace_id, flags = parent.trace_id, parent.trace_flags
+    else:
+        trace_id, flags = random.getrandbits(128), _NEW_TRACE
+    return trace.NonRecordingSpan(trace.SpanContext(trace_id, random.getrandbits(64), False, flags))
 
 
 def within(span: trace.Span) -> AbstractContextManager[object]:

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from urllib.parse import parse_qs
 
 import msgspec
-from starlette.requests import Request
+from starlette.requests import ClientDisconnect, Request
+from starlette.types import Receive, Scope
 
 from polyshare.errors import Invalid, TooLarge
 
@@ -20,15 +21,24 @@ _JSON = re.compile(r"application/([a-z0-9.+-]+\+)?json")
 
 
 async def read_body(request: Request, limit: int) -> bytes:
-    declared = request.headers.get("content-length", "0")
+    return await receive_body(request.receive, request.headers, limit)
+
+
+async def receive_body(receive: Receive, headers: Mapping[str, str], limit: int) -> bytes:
+    """The body of an ASGI request. Raises TooLarge and ClientDisconnect."""
+    declared = headers.get("content-length", "0")
     if declared.isdigit() and int(declared) > limit:
         raise TooLarge(f"the body is larger than {limit} bytes")
-    chunks, size = [], 0
-    async for chunk in request.stream():
-        size += len(chunk)
+    chunks, size, has_more = [], 0, True
+    while has_more:
+        message = await receive()
+        if message["type"] == "http.disconnect":
+            raise ClientDisconnect
+        chunks.append(message.get("body", b""))
+        size += len(chunks[-1])
         if size > limit:
             raise TooLarge(f"the body is larger than {limit} bytes")
-        chunks.append(chunk)
+        has_more = message.get("more_body", False)
     return b"".join(chunks)
 
 
@@ -55,10 +65,10 @@ def _media_type(headers: Mapping[str, str]) -> str:
     return headers.get("content-type", "").partition(";")[0].strip().lower()
 
 
-def route_path(request: Request) -> str:
+def route_path(scope: Scope) -> str:
     """The path after the function's name, still URL-encoded, so that org%2Fname stays one segment."""
-    raw = request.scope.get("raw_path") or request.scope["path"].encode()
-    path = raw.split(b"?")[0].decode("ascii", "replace").removeprefix(request.scope.get("root_path", ""))
+    raw = scope.get("raw_path") or scope["path"].encode()
+    path = raw.split(b"?")[0].decode("ascii", "replace").removeprefix(scope.get("root_path", ""))
     return path.rstrip("/") or "/"
 
 

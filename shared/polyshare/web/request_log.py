@@ -2,31 +2,47 @@
 
 from __future__ import annotations
 
-import logging
+import asyncio
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 
-from opentelemetry.trace import SpanKind, StatusCode, Tracer
-from starlette.requests import Request
-from starlette.responses import Response
+from opentelemetry.trace import Span, SpanKind, StatusCode
 
 from polyshare.events import Event
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.opentelemetry import Telemetry
 
 _LOG_FIELDS = {"ref": "asset", "id": "asset", "job": "job", "address": "contract"}  # path parameter → log field
-_log = logging.getLogger("polyshare")
+_DELAY = 0.05  # seconds
 
 
 class RequestLog:
-    """Details of a request, collected while it is handled."""
+    """Details of a request, collected while it is handled. Call `end`, and then write its `entry` to the log."""
 
-    def __init__(self, request: Request, tracer: Tracer) -> None:
-        self.method, self._tracer = request.method, tracer
-        self._traceparent = request.headers.get("traceparent")
-        self.span = tracer.start_span(self.method, tracing.below(self._traceparent), SpanKind.SERVER)
+    def __init__(self, function: str, method: str, traceparent: str | None, telemetry: Telemetry) -> None:
+        self._function, self._http_method = function, method
+        self._traceparent, self._telemetry = traceparent, telemetry
+        self._span = telemetry.start_span(method, traceparent, SpanKind.SERVER) if telemetry.records_spans else None
+        self._started = time.perf_counter()
+        self.method = method
         self.route = ""  # until a route matches
-        self.problem: dict[str, str] = {}  # the error, if the request was refused
+        self.about: dict[str, str] = {}  # its subjects, such as the model: for the log line and the span
+        self.fields: dict[str, object] = {}  # only for the log line, such as the problem of a refused request
+
+    @property
+    def span(self) -> Span:
+        """A span that nobody records is only its ids, so it starts when these are needed."""
+        if self._span is None:
+            self._span = self._telemetry.start_span(self.method, self._traceparent, SpanKind.SERVER)
+        return self._span
+
+    @contextmanager
+    def context(self) -> Iterator[None]:
+        """Give the request's function and trace to the log lines inside, and keep the fields that these add."""
+        with logs.about(function=self._function), tracing.within(self.span):
+            yield
+            self.about |= {name: value for name, value in logs.current().items() if name != "function"}
 
     def add_parameters(self, parameters: Mapping[str, str]) -> None:
         """Add path parameters that identify an asset, a job or a contract."""
@@ -38,32 +54,50 @@ class RequestLog:
         logs.add(event=event.id[:100])
         if event.subject:
             logs.add(asset=event.subject[:100])
-        parent = tracing.below(event.traceparent or self._traceparent)
-        self.span = self._tracer.start_span(self.method, parent, SpanKind.CONSUMER)  # the first span is not exported
+        parent = event.traceparent or self._traceparent
+        self._span = self._telemetry.start_span(self.method, parent, SpanKind.CONSUMER)  # the first is not exported
 
+    def end(self, status: int) -> None:
+        """Stop the clock, and export the span and the metric."""
+        self._status, self._seconds, self._ended = status, time.perf_counter() - self._started, time.time()
+        if self._telemetry.instruments or self._telemetry.records_spans:
+            self._export()
 
-async def observed(
-    function: str, request: Request, telemetry: Telemetry, answer: Callable[[RequestLog], Awaitable[Response]]
-) -> Response:
-    """Answer a request, then write its log line, span and metric."""
-    log, clock = RequestLog(request, telemetry.tracer), time.perf_counter()
-    with logs.about(function=function):
-        with tracing.within(log.span):
-            response = await answer(log)
-        seconds, status = time.perf_counter() - clock, response.status_code
-        title = f"{log.method} {log.route}".rstrip()
-        with tracing.within(log.span):  # an event may have changed the trace
-            _log.info(title, extra={"fields": {"status": status, "seconds": round(seconds, 4), **log.problem}})
+    def entry(self) -> logs.Entry:
+        outcome = {"status": self._status, "seconds": round(self._seconds, 4)}
+        fields = {"function": self._function, **self.about, **outcome, **self.fields}
+        return logs.Entry(self._ended, self._title(), fields, self.span.get_span_context())
+
+    def _title(self) -> str:
+        return f"{self.method} {self.route}".rstrip()
+
+    def _export(self) -> None:
         attributes: dict[str, str | float] = {
-            "http.request.method": request.method,
-            "http.route": log.route,
-            "http.response.status_code": status,
-            "faas.name": function,
+            "http.request.method": self._http_method,
+            "http.route": self.route,
+            "http.response.status_code": self._status,
+            "faas.name": self._function,
         }
-        telemetry.measure("http.server.request.duration", seconds, **attributes)
-        about = {f"polyshare.{name}": value for name, value in logs.current().items() if name != "function"}
-        log.span.update_name(f"{function} {title}")
-        log.span.set_attributes({**attributes, **about})
-        log.span.set_status(StatusCode.ERROR if status >= 500 else StatusCode.UNSET)
-        log.span.end()
-    return response
+        self._telemetry.measure("http.server.request.duration", self._seconds, **attributes)
+        about = {f"polyshare.{name}": value for name, value in self.about.items()}
+        self.span.update_name(f"{self._function} {self._title()}")
+        self.span.set_attributes({**attributes, **about})
+        self.span.set_status(StatusCode.ERROR if self._status >= 500 else StatusCode.UNSET)
+        self.span.end()
+
+
+class LogBuffer:
+    """Writes the lines of ended requests together, shortly afterwards: one by one, they slow small requests down."""
+
+    def __init__(self) -> None:
+        self._ended: list[RequestLog] = []
+
+    def add(self, log: RequestLog) -> None:
+        if not self._ended:
+            asyncio.get_running_loop().call_later(_DELAY, self.flush)
+        self._ended.append(log)
+
+    def flush(self) -> None:
+        ended, self._ended = self._ended, []
+        if ended:
+            logs.write([log.entry() for log in ended])

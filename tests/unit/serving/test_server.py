@@ -18,6 +18,7 @@ from polyshare.client import Client
 from polyshare.errors import Unavailable
 from polyshare.inference import Predictor
 from polyshare.serving.server.call import LARGEST_BODY
+from polyshare.telemetry import logs
 from tests.support.echo_model import echo_model
 from tests.support.parcels import from_german_excel, text
 from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
@@ -183,6 +184,27 @@ def test_request_that_began_before_a_recall_gets_no_answer(model):
     models = [model]
 
     assert call(lambda: models.pop() if models else revoked(), "/predict", json=ROWS).status_code == 503
+
+
+def test_failure_and_its_request_are_logged_in_the_trace_of_the_caller(caplog):
+    def broken():
+        raise RuntimeError("a bug")
+
+    trace = "0af7651916cd43dd8448eb211c80319c"
+    caplog.handler.setFormatter(logs.Json())
+    with caplog.at_level("INFO", "polyshare"):
+        call(broken, "/predict", json=ROWS, headers={"traceparent": f"00-{trace}-b7ad6b7169203331-01"})
+    failure, request = map(json.loads, caplog.text.splitlines())
+    assert "a bug" in failure["error"]
+    assert (request["message"], request["status"], request["problem"]) == ("POST /predict", 500, "internal")
+    assert {(line["function"], line["trace_id"]) for line in (failure, request)} == {("serve", trace)}
+    assert failure["span_id"] == request["span_id"]
+
+
+def test_nan_is_a_missing_value(model):
+    answers = [call(model, "/predict", content=json.dumps(ROWS[0] | {"town": gap})) for gap in (None, np.nan)]
+    assert answers[0].json() == answers[1].json()
+    assert answers[1].status_code == 200
 
 
 def test_openapi_document_is_valid_and_has_the_columns(model):

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import logging
+import time
 from collections.abc import Iterator
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -133,6 +135,25 @@ def test_terminal_log_format_is_plain_text() -> None:
     record = logging.LogRecord("polyshare", logging.INFO, "", 0, "GET %s", ("/",), None)
     record.fields = {"status": 200}
     assert logs.Plain("%(levelname)s %(message)s").format(record) == "INFO GET / status=200"
+
+
+def test_line_of_a_request_is_the_same_on_standard_output_and_in_other_handlers(http, capsys, monkeypatch):
+    monkeypatch.setattr(logging.root, "handlers", [])
+    monkeypatch.setattr(logging.root, "level", logging.root.level)
+    logger, other = logging.getLogger("polyshare"), LogCapture()
+    level, sent = logger.level, {"traceparent": f"00-{TRACE}-b7ad6b7169203331-01"}
+    try:
+        logs.configure(as_json=True)
+        http.call("query_status", "GET", "/token=hunter2", headers=sent)
+        logging.root.handlers[:] = [other]
+        http.call("query_status", "GET", "/token=hunter2", headers=sent)
+    finally:
+        logger.setLevel(level)
+    direct, (formatted,) = json.loads(capsys.readouterr().out), other.read
+    varying = dict.fromkeys(["time", "seconds", "span_id"])
+    assert direct | varying == formatted | varying
+    assert (direct["asset"], direct["trace_id"], list(direct)) == ("token=***", TRACE, list(formatted))
+    assert abs(datetime.fromisoformat(direct["time"]).timestamp() - time.time()) < 60
 
 
 def test_sweep_warnings_carry_the_trace_of_the_event(http: HttpWorld, lines: LogCapture) -> None:

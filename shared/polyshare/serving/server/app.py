@@ -6,10 +6,12 @@ import hmac
 import logging
 import re
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
-from starlette.requests import ClientDisconnect, Request
+import msgspec
+from starlette.datastructures import QueryParams
+from starlette.requests import ClientDisconnect
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
@@ -18,11 +20,10 @@ from polyshare.inference import Refused
 from polyshare.serving.model import Model
 from polyshare.serving.server import open_inference, openapi, predictions
 from polyshare.serving.server.call import LARGEST_BODY, ModelCall, as_json
-from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.problems import problem
-from polyshare.web.request import read_body, route_path
-from polyshare.web.request_log import RequestLog, observed
+from polyshare.web.request import receive_body, route_path
+from polyshare.web.request_log import LogBuffer, RequestLog
 from polyshare.web.threads import in_thread
 
 Handler = Callable[[ModelCall], Response]
@@ -43,21 +44,35 @@ _LARGEST_QUICK_BODY = 4096  # bytes
 _log = logging.getLogger("polyshare")
 
 
+class _Request(msgspec.Struct):
+    """The parts of a request that the server needs. Starlette's Request would search the headers for each name."""
+
+    method: str
+    path: str
+    headers: Mapping[str, str]
+    query: bytes
+    receive: Receive
+
+
 class Application:
     """`current` returns the model, or raises Unavailable. With a `token`, all routes but the probes require it."""
 
     def __init__(self, current: Callable[[], Model], token: str, telemetry: Telemetry) -> None:
         self._current, self._token, self._telemetry = current, token, telemetry
+        self.log_buffer = LogBuffer()  # flush it after the last request
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        request = Request(scope, receive)
-        path = route_path(request)
+        path = route_path(scope)
         if path in _LIVENESS:
             response = as_json({"live": True})
         elif path in _READINESS:
             response = self._readiness()
         else:
-            response = await observed("serve", request, self._telemetry, partial(self._respond, request, path))
+            request = _Request(scope["method"], path, _headers(scope), scope["query_string"], receive)
+            log = RequestLog("serve", request.method, request.headers.get("traceparent"), self._telemetry)
+            response = await self._respond(request, log)
+            log.end(response.status_code)
+            self.log_buffer.add(log)
         await response(scope, receive, send)
 
     def _readiness(self) -> Response:
@@ -68,9 +83,9 @@ class Application:
             return as_json({"live": True, "ready": False}, 503)
         return as_json({"live": True, "ready": True})
 
-    async def _respond(self, request: Request, path: str, log: RequestLog) -> Response:
+    async def _respond(self, request: _Request, log: RequestLog) -> Response:
         try:
-            return await self._answer(request, path, log)
+            return await self._answer(request, log)
         except ClientDisconnect:
             return Response(status_code=499)
         except Refused as error:
@@ -79,15 +94,17 @@ class Application:
             refusal = error
         except Exception:
             reference = uuid.uuid4().hex[:12]
-            _log.exception("serve failed (%s)", reference)
+            with log.context():
+                _log.exception("serve failed (%s)", reference)
             refusal = PolyshareError(f"internal error: search the server's log for {reference}")
-        log.problem = {"problem": refusal.slug}
-        if path.startswith("/v2"):
+        log.fields["problem"] = refusal.slug
+        if request.path.startswith("/v2"):
             return open_inference.refuse(refusal)
         return problem(refusal)
 
-    async def _answer(self, request: Request, path: str, log: RequestLog) -> Response:
+    async def _answer(self, request: _Request, log: RequestLog) -> Response:
         self._check_token(request)
+        path = request.path
         if named := _MODEL_PATH.fullmatch(path):
             path = _MODEL + (named["action"] or "")
         if path not in _ROUTES:
@@ -105,12 +122,12 @@ class Application:
             response = await _run(_ROUTES[path][method], request, model, body)
             if self._current() is model:  # otherwise it may have been revoked meanwhile
                 break
-        logs.add(model=model.version)
+        log.about["model"] = model.version
         response.raw_headers.append((b"polyshare-model", model.version.encode()))
         response.raw_headers.append((b"polyshare-contract", model.contract.encode()))
         return response
 
-    def _check_token(self, request: Request) -> None:
+    def _check_token(self, request: _Request) -> None:
         if not self._token:
             return
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
@@ -118,16 +135,21 @@ class Application:
             raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
 
 
-async def _body(request: Request) -> bytes:
+def _headers(scope: Scope) -> dict[str, str]:
+    """Of a repeated header, the first counts."""
+    return {name.decode("latin-1"): value.decode("latin-1") for name, value in reversed(scope["headers"])}
+
+
+async def _body(request: _Request) -> bytes:
     encoding = request.headers.get("content-encoding", "identity")
     if encoding != "identity":
         raise Invalid(f"the body is compressed with {encoding[:20]!r}: send it uncompressed")
-    return await read_body(request, LARGEST_BODY)
+    return await receive_body(request.receive, request.headers, LARGEST_BODY)
 
 
-async def _run(handler: Handler, request: Request, model: Model, body: bytes) -> Response:
+async def _run(handler: Handler, request: _Request, model: Model, body: bytes) -> Response:
     """A few rows take less time than the change to a thread."""
-    query = dict(request.query_params) if request.scope["query_string"] else {}
+    query = dict(QueryParams(request.query)) if request.query else {}
     call = ModelCall(model, request.headers, query, body)
     is_quick = not body or (model.predictor.takes == "rows" and len(body) <= _LARGEST_QUICK_BODY)
     if is_quick:

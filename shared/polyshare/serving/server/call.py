@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
 
 import msgspec
 from starlette.responses import Response
 
+from polyshare.domain import decoding
 from polyshare.errors import Invalid, TooLarge
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
@@ -18,8 +18,7 @@ LARGEST_BODY = 8 * 1024**2  # bytes
 MOST_ROWS = 100_000
 
 
-@dataclass(frozen=True, slots=True)
-class ModelCall:
+class ModelCall(msgspec.Struct, frozen=True):
     model: Model
     headers: Mapping[str, str]
     query: Mapping[str, str]
@@ -34,7 +33,11 @@ def limited(answers: Answers) -> Answers:
 
 
 def read_json(body: bytes) -> Any:
-    """Unlike msgspec, the standard library accepts NaN, which Python's clients write for a missing value."""
+    """msgspec is faster, but only the standard library accepts NaN, which Python's clients write for a gap."""
+    try:
+        return decoding.decoder(Any).decode(body)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+        pass
     try:
         return json.loads(body)
     except (ValueError, RecursionError) as error:

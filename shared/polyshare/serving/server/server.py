@@ -41,8 +41,9 @@ def reserve(host: str, port: int) -> socket.socket:
 def run(listener: socket.socket, current: Callable[[], Model], token: str) -> None:
     """Answer requests until a signal arrives."""
     telemetry = Telemetry(os.environ)
+    application = Application(current, token, telemetry)
     config = uvicorn.Config(
-        Application(current, token, telemetry),
+        application,
         http=LimitedProtocol,
         ws="none",
         lifespan="off",
@@ -64,4 +65,5 @@ def run(listener: socket.socket, current: Callable[[], Model], token: str) -> No
     try:
         server.run([listener])
     finally:
+        application.log_buffer.flush()
         telemetry.close()

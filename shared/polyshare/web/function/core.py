@@ -25,7 +25,7 @@ from polyshare.web.request import (
     restore_address,
     route_path,
 )
-from polyshare.web.request_log import RequestLog, observed
+from polyshare.web.request_log import RequestLog
 from polyshare.web.threads import in_thread
 
 _log = logging.getLogger("polyshare")
@@ -42,13 +42,18 @@ class Function(ABC):
         self._readiness = Readiness(needs)
 
         async def serve(request: Request) -> Response:
-            path = route_path(request)
+            path = route_path(request.scope)
             if request.method in ("GET", "HEAD"):
                 if path == "/healthz":
                     return Response("ok")
                 if path == "/readyz":
                     return await self._ready(request)
-            return await observed(self.name, request, _telemetry_of(request), partial(self._respond, request, path))
+            log = RequestLog(self.name, request.method, request.headers.get("traceparent"), _telemetry_of(request))
+            with log.context():
+                response = await self._respond(request, path, log)
+            log.end(response.status_code)
+            logs.write([log.entry()])
+            return response
 
         serve.__name__ = name  # by which functions-framework knows that its target needs ASGI
         self.serve = aio.http(serve)  # it takes plain functions only, no bound methods
@@ -81,7 +86,7 @@ class Function(ABC):
             return Response(status_code=499)
         except Exception as error:
             if isinstance(error, PolyshareError) and error.status != 500:
-                log.problem = {"problem": error.message[:500]}
+                log.fields["problem"] = error.message[:500]
                 return self.refuse(request, error)
             reference = uuid.uuid4().hex[:12]  # links the response to the log, which has the details
             _log.exception("%s failed (%s)", self.name, reference)
