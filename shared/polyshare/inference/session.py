@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import ctypes
 import json
 import os
 import re
 import sys
 import tempfile
+import weakref
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
@@ -20,7 +22,9 @@ import onnxruntime
 from polyshare.data.report import Refused, listed
 from polyshare.inference.tensors import Tensor
 
-CPU = "CPUExecutionProvider"
+CPU, CUDA = "CPUExecutionProvider", "CUDAExecutionProvider"
+# By default, CUDA rounds the factors of products to TF32's 10 bits, which is far outside a certificate's tolerances.
+_DEFAULT_OPTIONS = {CUDA: {"use_tf32": "0"}}
 _MAX_NAMES = 20
 _MAX_MESSAGE = 600
 _ERRORS, _FATAL = 3, 4  # levels of ONNX Runtime's log
@@ -39,6 +43,10 @@ class ProviderChoice:
     allow_cpu: bool = False
     threads: int | None = None  # for one run; by default one for each core
 
+    def all_options(self) -> dict[str, str]:
+        """The options that the provider gets: the user's override our defaults."""
+        return {**_DEFAULT_OPTIONS.get(self.provider, {}), **self.options}
+
 
 class Session:
     """A model in ONNX Runtime. Several threads can run it at once."""
@@ -48,7 +56,7 @@ class Session:
         there = providers()
         if target.provider not in there:
             raise Refused(f"this build, {runtime()}, has no {target.provider}; it has {', '.join(sorted(there))}")
-        if target.provider == "CUDAExecutionProvider":
+        if target.provider == CUDA:
             onnxruntime.preload_dlls(directory="")  # CUDA's and cuDNN's libraries, from the environment's wheels
         self.path, self._target = path, target
         strict = target.provider != CPU and not target.allow_cpu
@@ -60,6 +68,7 @@ class Session:
             if strict and "fallback to CPU EP has been explicitly disabled" in str(error):
                 raise Refused(self._unsupported_nodes()) from error
             raise Refused(f"{runtime()} can't run the model on {target.provider}: {_shorten(error)}") from error
+        weakref.finalize(self, _abandon_in_fork, self.native, os.getpid())
         self.inputs = tuple(map(Tensor.of, self.native.get_inputs()))
         self.outputs = tuple(map(Tensor.of, self.native.get_outputs()))
         self._quiet = onnxruntime.RunOptions()
@@ -88,7 +97,7 @@ class Session:
         provider, options = self._target.provider, self._options()
         if strict:
             options.add_session_config_entry("session.disable_cpu_ep_fallback", "1")
-        wanted: list[Any] = [(provider, dict(self._target.options))]
+        wanted: list[Any] = [(provider, self._target.all_options())]
         if provider != CPU and not strict:
             wanted.append(CPU)
         with nullcontext(list[str]()) if provider == CPU else _captured_stderr() as messages:
@@ -108,7 +117,8 @@ class Session:
         which = f"{len(left)} of the nodes ({operators}): {names}" if left else "some of the nodes"
         return (
             f"{self._target.provider} does not support {which}. "
-            "--allow-cpu lets them run on the CPU; or convert the model without these operators"
+            "--allow-cpu (in Python, allow_cpu=True) lets them run on the CPU. That costs little for nodes that only "
+            "compute shapes, which ONNX Runtime leaves to the CPU on purpose"
         )
 
 
@@ -152,6 +162,12 @@ def providers() -> list[str]:
 def runtime() -> str:
     """The package and version of ONNX Runtime."""
     return f"{onnxruntime.package_name} {onnxruntime.__version__}"
+
+
+def _abandon_in_fork(native: Any, owner: int) -> None:
+    """A forked process can run its parent's session, but crashes if it closes one: the threads to stop are missing."""
+    if os.getpid() != owner:
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(native))
 
 
 def _shorten(error: Exception) -> str:

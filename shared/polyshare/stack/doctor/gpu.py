@@ -34,10 +34,18 @@ print(f"PyTorch {torch.__version__} on {torch.cuda.get_device_name() if x.is_cud
 """
 _MODEL = """
 import sys, onnx, onnx.parser
-text = '<ir_version: 9, opset_import: ["" : 18]> m (float[1, 2] x) => (float[1, 1] y) <float[2, 1] w = {2, 3}> {'
-onnx.save(onnx.parser.parse_model(text + " y = MatMul(x, w) }"), sys.argv[2] + "/model.onnx")
+text = '''
+<ir_version: 9, opset_import: ["" : 18]>
+m (float[1, 2] x) => (float[1, 1] y) <int64[2] repeats = {256, 128}, int64[2] size = {256, 256}> {
+    square = Tile(x, repeats)
+    ones = ConstantOfShape <value = float[1] {1}> (size)
+    sums = MatMul(square, ones)
+    y = ReduceMax(sums)
+}'''
+onnx.save(onnx.parser.parse_model(text), sys.argv[2] + "/model.onnx")
 """
-_ROW, _ANSWER = "4,5\n", 2 * 4 + 3 * 5
+_VALUE = 1 + 2**-12  # float32 sums it exactly, but TF32, which GPUs can use for large matrices, rounds it to 1
+_ROW, _ANSWER = f"{_VALUE},{_VALUE}\n", 256 * _VALUE
 
 
 def examine_gpus(cache: Path, say: Callable[[str], None]) -> list[Finding]:
