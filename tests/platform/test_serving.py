@@ -40,8 +40,6 @@ def deploy(user, deployment):
     template, gateway = service["spec"]["template"], get("-n", NAMESPACE, "service", "gateway")["spec"]["clusterIP"]
     template["spec"]["hostAliases"] = [{"ip": gateway, "hostnames": [HOST]}]
     template["metadata"]["annotations"]["autoscaling.knative.dev/window"] = "10s"
-    trust["data"]["authority.pem"] = deployment.certificate.read_text()
-    template["spec"]["containers"][0]["env"].append({"name": "SSL_CERT_FILE", "value": "/etc/polyshare/authority.pem"})
     kubectl("-n", SERVING, "create", "secret", "generic", NAME, f"--from-literal=registry={deployment.token()}")
     kubectl("-n", SERVING, "apply", "-f", "-", stdin=yaml.safe_dump_all([trust, service]))
     kubectl("-n", SERVING, "run", "caller", f"--image={image}", "--command", "--", "python", "-m", "http.server")

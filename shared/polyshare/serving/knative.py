@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 from polyshare.client.copies import required
 from polyshare.client.profile import Profile
 from polyshare.domain.assets import Reference
+from polyshare.errors import Misconfigured
 from polyshare.ledger.record import trust_root_document
 
 _PORT = 8080
 _TRUST, _STATE = "/etc/polyshare", "/var/lib/polyshare"
 _LONGEST_NAME = 50  # Knative appends to it
+_CONCURRENCY = 100  # requests for one pod. It is below the server's own limit, so a burst waits in Knative's queue.
+_REQUESTS = {"cpu": "100m", "memory": "256Mi"}  # enough for a small model. There are no limits: models differ.
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 
 
 def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> list[dict[str, Any]]:
@@ -25,8 +31,8 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
     name = _name(ref)
     files = {"trust.json": json.dumps(trust_root_document(required(profile.trust_root())), indent=2)}
     values = {"POLYSHARE_URL": profile.url, "XDG_STATE_HOME": _STATE, "TMPDIR": _STATE}
-    if profile.authority:
-        files["authority.pem"] = profile.authority
+    if authority := profile.authority or _authorities_of_environment():
+        files["authority.pem"] = authority
         values["SSL_CERT_FILE"] = f"{_TRUST}/authority.pem"
     variables: list[dict[str, Any]] = [{"name": key, "value": value} for key, value in values.items()]
     for variable, key in (("POLYSHARE_TOKEN", "registry"), ("POLYSHARE_SERVE_TOKEN", "callers")):
@@ -38,6 +44,7 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
         "args": ["serve", ref, "--host", "", "--port", str(_PORT), "--trust", f"{_TRUST}/trust.json", *options],
         "ports": [{"containerPort": _PORT}],
         "env": variables,
+        "resources": {"requests": _REQUESTS},
         "readinessProbe": {"httpGet": {"path": "/healthz"}},  # after a recall, callers get the reason at once
         "volumeMounts": [
             {"name": "trust", "mountPath": _TRUST, "readOnly": True},
@@ -55,6 +62,7 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
         "metadata": {"annotations": {"autoscaling.knative.dev/min-scale": "0"}},
         "spec": {
             "automountServiceAccountToken": False,
+            "containerConcurrency": _CONCURRENCY,
             "containers": [container],
             "volumes": [{"name": "trust", "configMap": {"name": name}}, {"name": "state", "emptyDir": {}}],
         },
@@ -69,6 +77,18 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
             "spec": {"template": template},
         },
     ]
+
+
+def _authorities_of_environment() -> str:
+    """The certificates in the file SSL_CERT_FILE, without any keys in it. Raises Misconfigured."""
+    path = os.environ.get("SSL_CERT_FILE")
+    if not path:
+        return ""
+    try:
+        text = Path(path).read_text("ascii", errors="replace")
+    except OSError as error:
+        raise Misconfigured(f"SSL_CERT_FILE is {path}, which can't be read: {error.strerror}") from error
+    return "".join(f"{certificate}\n" for certificate in _CERTIFICATE.findall(text))
 
 
 def _name(ref: str) -> str:
