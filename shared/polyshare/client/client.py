@@ -696,19 +696,21 @@ class Client:
             allow_revoked: Accept revoked sources, but no revoked model.
         """
         from polyshare.client.copies import Policy
-        from polyshare.serving.model import RuntimeOptions, load_from
+        from polyshare.serving.model import load_from
+        from polyshare.serving.runtime import RuntimeOptions
 
         hardware = RuntimeOptions(provider, options or {}, allow_cpu, threads)
         return load_from(self._connection, model, Policy(max_age, allow_revoked), hardware)
 
-    def predict(self, model: str | PathLike[str], data: Any) -> Answers:
+    def predict(self, /, model: str | PathLike[str], data: Any, **parameters: object) -> Answers:
         """Load a model and predict once. To predict several times, keep the result of `load`.
 
         Args:
             model: As for `load`.
             data: As for `Model.predict`.
+            parameters: How to read the data, such as `dates="dmy"`.
         """
-        return self.load(model).predict(data)
+        return self.load(model).predict(data, **parameters)
 
     def certificate(self, ref: str) -> Certificate:
         """The certificate of a translation, or of a model's newest one. Raises Conflict if there is none."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import warnings
 from collections.abc import Mapping
 from pathlib import Path
@@ -10,12 +11,11 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from polyshare.data.report import respelled
 from polyshare.data.rules import Rules
 from polyshare.errors import Invalid
 from polyshare.inference import Predictor, Refused, session
 from polyshare.translation import certificate
-
-_CUDA = "CUDAExecutionProvider"
 
 
 class OnnxModel:
@@ -30,13 +30,17 @@ class OnnxModel:
             raise Invalid(str(error)) from error
 
     def predict(self, data: Any, params: Mapping[str, Any] | None = None) -> Any:
-        """The outputs by name, as a table if `data` is one. The predictor's notices become warnings."""
+        """The outputs by name, as a table if `data` is one. The predictor's notices become warnings.
+
+        `params` say how to read the data, such as {"dates": "dmy"}. MLflow passes None for those that are not set.
+        """
+        parameters = {name: str(value) for name, value in (params or {}).items() if value is not None}
         try:
-            answers = self._predictor.predict(data)
+            answers = self._predictor.predict(data, parameters)
         except Refused as error:
-            raise Invalid(str(error)) from error
+            raise Invalid(respelled(str(error), _as_params)) from None  # the cause would advise --param
         for line in answers.notices:
-            warnings.warn(line, stacklevel=2)
+            warnings.warn(respelled(line, _as_params), stacklevel=2)
         outputs = {name: _native(array) for name, array in answers.outputs.items()}
         if isinstance(data, pd.DataFrame):
             return pd.DataFrame({name: _cells(output) for name, output in outputs.items()}, index=data.index)
@@ -48,12 +52,16 @@ _load_pyfunc = OnnxModel  # MLflow calls it with the path
 
 def _open(path: Path, rules: Rules) -> Predictor:
     """MLflow has no option for the provider, so a GPU is used if there is one."""
-    if _CUDA in session.providers():
+    if session.CUDA in session.providers():
         try:
-            return Predictor(path, rules, provider=_CUDA, allow_cpu=True)
+            return Predictor(path, rules, provider=session.CUDA, allow_cpu=True)
         except Refused as error:
             warnings.warn(f"the model runs on the CPU: {error}", stacklevel=3)
     return Predictor(path, rules)
+
+
+def _as_params(name: str, value: str) -> str:
+    return f"params={json.dumps({name: value}, ensure_ascii=False)}"
 
 
 def _native(output: np.ndarray) -> Any:

@@ -7,10 +7,17 @@ codes such as -999, and no other cell.
 from __future__ import annotations
 
 import enum
+import re
 import shlex
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
+
+_ADVICE = re.compile(
+    r"""(?<=\s)'[^']*'  # a quoted name or cell stays as it is
+    |(?:--param\ |(?<=\s))(?P<name>[a-z_]+)=(?P<value>(?:'[^']*'|"'")+|[^\s'"\\]*?(?=[.,;]?(?:[\s)]|$)))""",
+    re.VERBOSE,
+)
 
 
 class Topic(enum.StrEnum):
@@ -119,6 +126,18 @@ def listed(items: Iterable[object], most: int = 8) -> str:
 def as_typed(value: object) -> str:
     """The value of a parameter, quoted for a shell if it has spaces or the like."""
     return shlex.quote(str(value))
+
+
+def respelled(message: str, spell: Callable[[str, str], str]) -> str:
+    """A message whose advice, such as `--param dates=dmy or dates=mdy`, has each pair as `spell(name, value)`."""
+
+    def respell(found: re.Match[str]) -> str:
+        if found["name"] is None:
+            return found[0]
+        return spell(found["name"], "".join(shlex.split(found["value"])))
+
+    before, flag, advice = message.partition("--param ")
+    return before + _ADVICE.sub(respell, flag + advice) if flag else message
 
 
 def counted(count: int, noun: str) -> str:

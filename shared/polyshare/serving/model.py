@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import os
-import tempfile
 import warnings
 from collections.abc import Mapping
 from contextlib import closing
-from dataclasses import dataclass, field
+from functools import cached_property
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -17,11 +17,11 @@ from polyshare.client.copies import CopiedRegistry, Copy, Policy, required, veri
 from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
 from polyshare.client.profile import Profile, profile_path, read_profile
-from polyshare.errors import Invalid, Misconfigured, Undecided
-from polyshare.hardware.providers import named
+from polyshare.data.report import Refused, respelled
+from polyshare.errors import Invalid, Undecided
 from polyshare.ledger.record import pinned_trust_root
 from polyshare.ports import TrustRoot
-from polyshare.translation import certificate
+from polyshare.serving.runtime import Download, RuntimeOptions, VerifiedFiles
 from polyshare.verify.document import DOCUMENT
 from polyshare.verify.report import minute
 
@@ -29,33 +29,40 @@ if TYPE_CHECKING:
     from polyshare.inference import Answers, Predictor
 
 
-@dataclass(frozen=True, slots=True)
-class RuntimeOptions:
-    """Where a model runs, in the terms of `polyshare run`."""
-
-    provider: str = "cpu"
-    options: Mapping[str, str] = field(default_factory=dict)
-    allow_cpu: bool = False
-    threads: int | None = None
-
-
 class Model:
     """A verified ONNX translation, ready to predict. `polyshare.load` makes it. Several threads can share it.
 
     `version` names it, such as `acme/late@4`. `contract` and `translation` are the addresses of the model and of its
     translation on the ledger. `columns` maps the columns that it takes to their kinds, and `classes` lists its labels.
+
+    A model can be passed to worker processes on the same machine, while the process that loaded it runs. Each worker
+    verifies and opens the files once.
     """
 
-    def __init__(self, copy: Copy, hardware: RuntimeOptions) -> None:
-        self.predictor = _open(copy.onnx(), copy.version, hardware)
+    def __init__(self, copy: Copy, hardware: RuntimeOptions, download: Download | None = None) -> None:
+        self._files, self._hardware = VerifiedFiles.of(copy), hardware
+        self._download = download  # is deleted with the model
+        self.predictor = self._files.open(hardware)
         self.version, self.contract, self.translation = copy.version, copy.contract, copy.document.address
         self.columns, self.classes = self.predictor.columns, self.predictor.classes
-        self._download: tempfile.TemporaryDirectory[str] | None = None  # is deleted with the model
+
+    def __getstate__(self) -> dict[str, Any]:
+        """The state has no weights, so that each task of a pool can carry it."""
+        if self._download is not None:
+            self._download.keep_until_exit()
+        state = vars(self) | {"_download": None}
+        state.pop("predictor", None)
+        return state
+
+    @cached_property
+    def predictor(self) -> Predictor:
+        """An unpickled model opens it on the first use: an error while a worker unpickles a task would hang a pool."""
+        return self._files.open_in_worker(self._hardware)
 
     def __repr__(self) -> str:
         return f"<polyshare.Model {self.version}>"
 
-    def predict(self, data: Any, **parameters: str) -> Answers:
+    def predict(self, data: Any, **parameters: object) -> Answers:
         """The answers to raw inputs. Notices about the inputs, such as a missing value, are also warnings.
 
         The result has `outputs` (arrays by name), `records()` (a dict for each row), `to_pandas()` and `notices`.
@@ -67,22 +74,19 @@ class Model:
             data: A frame, a dict, a list of dicts, an array, or the `Path` of a file. Pretrained models take texts,
                 images or sounds.
         """
-        from polyshare.inference import Refused
-
         if isinstance(data, str) and self.predictor.takes != "texts":
             data = Path(data)
         try:
-            answers = self.predictor.predict(data, parameters)
+            answers = self.predictor.predict(data, as_parameters(parameters))
         except Refused as error:
-            raise Invalid(str(error)) from error
+            raise Invalid(respelled(str(error), _as_keyword)) from None  # the cause would advise --param
+        answers.notices[:] = [respelled(notice, _as_keyword) for notice in answers.notices]
         for notice in answers.notices:
             warnings.warn(notice, stacklevel=2)
         return answers
 
     def try_once(self) -> None:
         """Predict one made-up input. Raises Invalid if the model can't."""
-        from polyshare.inference import Refused
-
         try:
             self.predictor.trial()
         except Refused as error:
@@ -122,10 +126,8 @@ def load_from(connection: Connection, model: str | PathLike[str], policy: Policy
     registry = CopiedRegistry(connection, policy, onnx=True, progress=default_progress())
     registry.trust_root()  # without a pinned ledger, fail before the download
     document = registry.check(str(model))
-    download = tempfile.TemporaryDirectory(prefix="polyshare-model-")
-    loaded = Model(registry.download(document, lambda _: Path(download.name)), hardware)
-    loaded._download = download
-    return loaded
+    download = Download()
+    return Model(registry.download(document, lambda _: download.folder), hardware, download)
 
 
 def is_folder(model: str | PathLike[str]) -> bool:
@@ -141,21 +143,10 @@ def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hard
     return Model(copy, hardware)
 
 
-def _open(path: Path, version: str, hardware: RuntimeOptions) -> Predictor:
-    try:
-        from polyshare.inference import Predictor, Refused
-    except ModuleNotFoundError as error:
-        raise Misconfigured(f"predictions need the package {error.name}: pip install 'polyshare[predict]'") from error
+def as_parameters(values: Mapping[str, object]) -> dict[str, str]:
+    """Parameters for reading data as texts, as on the command line. A caller may also write True, 2 or a list."""
+    return {name: value if isinstance(value, str) else json.dumps(value, default=str) for name, value in values.items()}
 
-    rules = certificate.decode(path.with_name("certificate.json").read_bytes()).rules()
-    try:
-        return Predictor(
-            path,
-            rules,
-            provider=named(hardware.provider).execution,
-            options=hardware.options,
-            allow_cpu=hardware.allow_cpu,
-            threads=hardware.threads,
-        )
-    except Refused as error:
-        raise Invalid(f"{version} can't be loaded: {error}") from error
+
+def _as_keyword(name: str, value: str) -> str:
+    return f"{name}={json.dumps(value, ensure_ascii=False)}"

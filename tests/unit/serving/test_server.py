@@ -1,10 +1,12 @@
 """The routes of `polyshare serve`, with a real translation."""
 
+import asyncio
 import base64
 import gzip
 import io
 import json
 
+import httpx
 import numpy as np
 import pytest
 from cloudevents.conversion import to_binary, to_structured
@@ -17,8 +19,12 @@ from PIL import Image
 from polyshare.client import Client
 from polyshare.errors import Unavailable
 from polyshare.inference import Predictor
-from polyshare.serving.server.call import LARGEST_BODY
+from polyshare.inference.pretrained import media
+from polyshare.serving.server import predictions
+from polyshare.serving.server.app import Application
+from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS
 from polyshare.telemetry import logs
+from polyshare.telemetry.opentelemetry import Telemetry
 from tests.support.echo_model import echo_model
 from tests.support.parcels import from_german_excel, text
 from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
@@ -148,6 +154,42 @@ def test_open_inference_protocol_takes_raw_columns(model):
     assert "only the model late" in call(model, "/v2/models/acme/late/ready").json()["error"]
     rounded = call(model, INFER, json={"inputs": tensors([ROWS[0] | {"price": 1.5}])})
     assert (rounded.status_code, "'price'" in rounded.json()["error"]) == (400, True)
+
+
+def test_open_inference_protocol_says_what_it_lacks(model):
+    assert call(model, "/v2/models/late").json()["platform"] == "onnx_onnxv1"
+    config = call(model, "/v2/models/late/config")
+    assert (config.status_code, "there is no /v2/models/late/config" in config.json()["error"]) == (404, True)
+    outputs = [{"name": "probabilities", "parameters": {"classification": 1, "binary_data": True}}]
+    assert "class_count" in call(model, INFER, json={"inputs": tensors(), "outputs": outputs}).json()["error"]
+
+
+def test_each_format_of_images_and_sounds_has_a_media_type():
+    aliases = {".jpeg", ".oga", ".opus", ".aif"}
+    assert {*media.SUFFIXES["image"], *media.SUFFIXES["sound"]} - aliases <= set(predictions.SUFFIXES.values())
+
+
+def test_busy_server_refuses_more_requests_but_answers_its_probes(model):
+    async def burst():
+        waiting, go_on = [], asyncio.Event()
+
+        async def slow_body():
+            waiting.append(None)
+            await go_on.wait()
+            yield json.dumps(ROWS[0]).encode()
+
+        transport = httpx.ASGITransport(Application(lambda: model, "", Telemetry()))
+        async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as client:
+            slow = asyncio.gather(*(client.post("/predict", content=slow_body()) for _ in range(MOST_REQUESTS)))
+            while len(waiting) < MOST_REQUESTS:
+                await asyncio.sleep(0)
+            assert (await client.post("/predict", json=ROWS)).status_code == 503
+            assert (await client.get("/healthz")).status_code == 200
+            go_on.set()
+            assert {answer.status_code for answer in await slow} == {200}
+            assert (await client.post("/predict", json=ROWS)).status_code == 200
+
+    asyncio.run(burst())
 
 
 def test_image_is_a_body_or_a_binary_input(tmp_path):

@@ -20,7 +20,8 @@ from polyshare.serving.commands.follow import Follow, configure_logs, given, ref
 
 if TYPE_CHECKING:
     from polyshare.client.copies import Copy
-    from polyshare.serving.model import Model, RuntimeOptions
+    from polyshare.serving.model import Model
+    from polyshare.serving.runtime import RuntimeOptions
 
 _ON_A_CLUSTER = ("max_age", "interval", "fall_back", "allow_revoked", "provider", "options", "allow_cpu", "threads")
 
@@ -68,7 +69,8 @@ def serve(
     if image is not None:
         _print_service(out, model, image, follow)
         return
-    from polyshare.serving.model import RuntimeOptions, is_folder
+    from polyshare.serving.model import is_folder
+    from polyshare.serving.runtime import RuntimeOptions
     from polyshare.serving.server import server
 
     configure_logs(out)

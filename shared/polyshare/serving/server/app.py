@@ -15,11 +15,11 @@ from starlette.requests import ClientDisconnect
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, Unauthenticated
+from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, Unauthenticated, Unavailable
 from polyshare.inference import Refused
 from polyshare.serving.model import Model
 from polyshare.serving.server import open_inference, openapi, predictions
-from polyshare.serving.server.call import LARGEST_BODY, ModelCall, as_json
+from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, ModelCall, as_json, for_http
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.problems import problem
 from polyshare.web.request import receive_body, route_path
@@ -29,7 +29,7 @@ from polyshare.web.threads import in_thread
 Handler = Callable[[ModelCall], Response]
 
 _MODEL = "/v2/models/{name}"
-_MODEL_PATH = re.compile(r"/v2/models/(?P<name>.+?)(/versions/(?P<version>[^/]+))?(?P<action>/ready|/infer)?")
+_MODEL_PATH = re.compile(r"/v2/models/(?P<name>[^/]+)(/versions/(?P<version>[^/]+))?(?P<action>/.+)?")
 _ROUTES: dict[str, dict[str, Handler]] = {
     "/": {"GET": predictions.describe, "POST": predictions.predict},  # senders of events often use the root
     "/predict": {"POST": predictions.predict},
@@ -39,7 +39,8 @@ _ROUTES: dict[str, dict[str, Handler]] = {
     f"{_MODEL}/ready": {"GET": open_inference.model_is_ready},
     f"{_MODEL}/infer": {"POST": open_inference.infer},
 }
-_LIVENESS, _READINESS = ("/healthz", "/v2/health/live"), ("/readyz", "/v2/health/ready")
+_LIVENESS = {"/healthz", "/v2/health/live"}
+_PROBES = {*_LIVENESS, "/readyz", "/v2/health/ready"}
 _LARGEST_QUICK_BODY = 4096  # bytes
 _log = logging.getLogger("polyshare")
 
@@ -59,21 +60,25 @@ class Application:
 
     def __init__(self, current: Callable[[], Model], token: str, telemetry: Telemetry) -> None:
         self._current, self._token, self._telemetry = current, token, telemetry
+        self._in_flight = 0  # requests, without probes
         self.log_buffer = LogBuffer()  # flush it after the last request
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         path = route_path(scope)
-        if path in _LIVENESS:
-            response = as_json({"live": True})
-        elif path in _READINESS:
-            response = self._readiness()
-        else:
-            request = _Request(scope["method"], path, _headers(scope), scope["query_string"], receive)
-            log = RequestLog("serve", request.method, request.headers.get("traceparent"), self._telemetry)
+        if path in _PROBES:
+            response = as_json({"live": True}) if path in _LIVENESS else self._readiness()
+            await response(scope, receive, send)
+            return
+        request = _Request(scope["method"], path, _headers(scope), scope["query_string"], receive)
+        log = RequestLog("serve", request.method, request.headers.get("traceparent"), self._telemetry)
+        self._in_flight += 1
+        try:
             response = await self._respond(request, log)
             log.end(response.status_code)
             self.log_buffer.add(log)
-        await response(scope, receive, send)
+            await response(scope, receive, send)
+        finally:
+            self._in_flight -= 1
 
     def _readiness(self) -> Response:
         """The protocol's specification reads `live`, and KServe's client `ready`."""
@@ -89,7 +94,7 @@ class Application:
         except ClientDisconnect:
             return Response(status_code=499)
         except Refused as error:
-            refusal: PolyshareError = Invalid(str(error))  # it can quote the caller's data, so it is not logged
+            refusal: PolyshareError = Invalid(for_http(str(error)))  # it can quote data, so it is not logged
         except PolyshareError as error:
             refusal = error
         except Exception:
@@ -104,9 +109,14 @@ class Application:
 
     async def _answer(self, request: _Request, log: RequestLog) -> Response:
         self._check_token(request)
+        if self._in_flight > MOST_REQUESTS:
+            raise Unavailable(f"the server already has {MOST_REQUESTS} requests: try again")
         path = request.path
         if named := _MODEL_PATH.fullmatch(path):
             path = _MODEL + (named["action"] or "")
+        if named and path not in _ROUTES:
+            open_inference.check_name(self._current(), named["name"], named["version"])
+            raise NotFound(f"there is no {request.path[:200]}: a model has only its own path, /ready and /infer")
         if path not in _ROUTES:
             raise NotFound(f"there is no {path[:200]}: send rows to /predict")
         log.route = path

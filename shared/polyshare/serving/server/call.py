@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 from typing import Any
+from urllib.parse import quote
 
 import msgspec
 from starlette.responses import Response
 
+from polyshare.data.report import respelled
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, TooLarge
 from polyshare.inference import Answers
@@ -16,6 +18,7 @@ from polyshare.serving.model import Model
 
 LARGEST_BODY = 8 * 1024**2  # bytes
 MOST_ROWS = 100_000
+MOST_REQUESTS = 256  # at a time: each can hold a body
 
 
 class ModelCall(msgspec.Struct, frozen=True):
@@ -32,6 +35,11 @@ def limited(answers: Answers) -> Answers:
     return answers
 
 
+def for_http(message: str) -> str:
+    """A refusal or a notice of the predictor, with its parameters as in a query."""
+    return respelled(message, _as_query)
+
+
 def read_json(body: bytes) -> Any:
     """msgspec is faster, but only the standard library accepts NaN, which Python's clients write for a gap."""
     try:
@@ -46,3 +54,7 @@ def read_json(body: bytes) -> Any:
 
 def as_json(value: object, status: int = 200) -> Response:
     return Response(msgspec.json.encode(value), status, media_type="application/json")
+
+
+def _as_query(name: str, value: str) -> str:
+    return f"?{name}={quote(value, safe=',:')}".replace(quote("…"), "…")  # the dots stand for a value

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from importlib.metadata import version as package_version
 from io import BytesIO
 from typing import Any
@@ -11,13 +11,14 @@ import msgspec
 import numpy as np
 from starlette.responses import Response
 
+from polyshare.data.options import PARAMETERS
 from polyshare.domain import decoding
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.inference import Tensor
-from polyshare.serving.model import Model
+from polyshare.serving.model import Model, as_parameters
 from polyshare.serving.server import tensors
-from polyshare.serving.server.call import ModelCall, as_json, limited, read_json
+from polyshare.serving.server.call import ModelCall, as_json, for_http, limited, read_json
 from polyshare.web.problems import retry_headers
 
 _JSON_LENGTH = "inference-header-content-length"
@@ -26,12 +27,14 @@ _SAMPLES = {"texts": "text", "images": "image", "sounds": "sound"}  # the one in
 
 class _Output(msgspec.Struct):
     name: str
+    parameters: dict[str, Any] | None = None
 
 
 class _Request(msgspec.Struct):
     inputs: list[tensors.RequestTensor]
     id: str | None = None
     outputs: list[_Output] | None = None
+    parameters: dict[str, Any] | None = None
 
 
 def refuse(error: PolyshareError) -> Response:
@@ -54,7 +57,7 @@ def describe_server(call: ModelCall) -> Response:
 def describe_model(call: ModelCall) -> Response:
     name, version = _name_and_version(call.model)
     signature = {"inputs": _described(_inputs(call.model)), "outputs": _described(call.model.predictor.outputs)}
-    return as_json({"name": name, "versions": [version], "platform": "onnxruntime_onnx", **signature})
+    return as_json({"name": name, "versions": [version], "platform": "onnx_onnxv1", **signature})
 
 
 def model_is_ready(call: ModelCall) -> Response:
@@ -64,14 +67,14 @@ def model_is_ready(call: ModelCall) -> Response:
 def infer(call: ModelCall) -> Response:
     model = call.model
     asked, arrays = _read(call.body, call.headers.get(_JSON_LENGTH, str(len(call.body))))
-    answers = limited(model.predictor.predict(_data(model, arrays)))
+    answers = limited(model.predictor.predict(_data(model, arrays), _reading_parameters(asked, call.query)))
     wanted = [one.name for one in asked.outputs or ()] or list(answers.outputs)
     if unknown := [repr(name[:100]) for name in wanted if name not in answers.outputs]:
         raise Invalid(f"the model has no output {few(unknown)}; it has {', '.join(answers.outputs)}")
     name, version = _name_and_version(model)
     parameters = {"contract": model.contract, "translation": model.translation}
     if answers.notices:
-        parameters["notices"] = "\n".join(answers.notices)
+        parameters["notices"] = "\n".join(map(for_http, answers.notices))
     outputs = [tensors.write(one, answers.outputs[one]) for one in dict.fromkeys(wanted)]
     identity = {"model_name": name, "model_version": version, "id": asked.id or ""}
     return as_json({**identity, "parameters": parameters, "outputs": outputs})
@@ -89,7 +92,15 @@ def _read(body: bytes, json_length: str) -> tuple[_Request, dict[str, np.ndarray
     arrays = {one.name: tensors.read(one, binary) for one in asked.inputs}
     if len(arrays) < len(asked.inputs):
         raise Invalid("two inputs have the same name")
+    if any((output.parameters or {}).get("classification") for output in asked.outputs or ()):
+        raise Invalid("Triton's extension classification (class_count) is not supported: request the plain outputs")
     return asked, arrays
+
+
+def _reading_parameters(asked: _Request, query: Mapping[str, str]) -> dict[str, str]:
+    """The parameters for reading data, from the body and the query. Clients also send others, such as priority."""
+    sent = {**(asked.parameters or {}), **query}
+    return as_parameters({name: value for name, value in sent.items() if name in PARAMETERS})
 
 
 def _data(model: Model, arrays: dict[str, np.ndarray]) -> Any:

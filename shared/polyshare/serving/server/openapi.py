@@ -26,7 +26,7 @@ _ERRORS = {
     "400": {"description": "An input does not fit. The message names its row and column."},
     "401": {"description": "The server's token is missing or wrong."},
     "413": {"description": f"The body has more than {LARGEST_BODY:,} bytes, or {MOST_ROWS:,} rows."},
-    "503": {"description": "There is no model: it is revoked, not downloaded yet, or its proof is too old."},
+    "503": {"description": "The model is revoked, not downloaded yet, or its proof is too old. Or the server is busy."},
 }
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import mimetypes
 import uuid
 from typing import Any
 
@@ -17,17 +16,26 @@ from polyshare import events
 from polyshare.errors import Invalid
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
-from polyshare.serving.server.call import ModelCall, as_json, limited, read_json
+from polyshare.serving.server.call import ModelCall, as_json, for_http, limited, read_json
 
 JSON = "application/json"
 PREDICTED = "polyshare.model.predicted"  # the type of the events that answer
-SUFFIXES = {  # of files by media type, besides images and sounds
+SUFFIXES = {  # of files by media type; Python's own table depends on the machine
     "text/csv": ".csv",
     "text/tab-separated-values": ".tsv",
     "application/jsonl": ".jsonl",
     "application/x-ndjson": ".jsonl",
     "text/plain": ".txt",
-    "audio/wav": ".wav",
+    **dict.fromkeys(["image/jpeg", "image/jpg", "image/pjpeg"], ".jpg"),
+    "image/png": ".png",
+    "image/webp": ".webp",
+    "image/gif": ".gif",
+    **dict.fromkeys(["image/bmp", "image/x-ms-bmp"], ".bmp"),
+    **dict.fromkeys(["audio/wav", "audio/x-wav", "audio/wave", "audio/vnd.wave"], ".wav"),
+    **dict.fromkeys(["audio/flac", "audio/x-flac"], ".flac"),
+    **dict.fromkeys(["audio/mpeg", "audio/mp3"], ".mp3"),
+    **dict.fromkeys(["audio/ogg", "audio/opus", "application/ogg"], ".ogg"),
+    **dict.fromkeys(["audio/aiff", "audio/x-aiff"], ".aiff"),
 }
 _COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"PAR1\x15")  # the first bytes of gzip, zip and Parquet
 
@@ -49,10 +57,8 @@ def _answers(call: ModelCall, content_type: str, body: bytes) -> Answers:
     if media_type == JSON or media_type.endswith("+json"):
         return call.model.predictor.predict(read_json(body), call.query)
     suffix = SUFFIXES.get(media_type)
-    if suffix is None and media_type.startswith(("image/", "audio/")):
-        suffix = mimetypes.guess_extension(media_type)
     if suffix is None:
-        raise Invalid(f"the content type is {media_type[:100]!r}: send {JSON}, text/csv, an image or a sound")
+        raise Invalid(f"the content type is {media_type[:100]!r}: send {JSON}, or one of {', '.join(SUFFIXES)}")
     if body.startswith(_COMPRESSED):  # the reader would unpack it, whatever its size
         raise Invalid(f"the body is a compressed file, and not {media_type}: send it uncompressed")
     return call.model.predictor.predict_file(f"body{suffix}", body, call.query)
@@ -63,7 +69,8 @@ def _identity(model: Model) -> dict[str, Any]:
 
 
 def _document(model: Model, answers: Answers) -> dict[str, Any]:
-    return _identity(model) | {"predictions": limited(answers).records(), "notices": answers.notices}
+    notices = [for_http(notice) for notice in answers.notices]
+    return _identity(model) | {"predictions": limited(answers).records(), "notices": notices}
 
 
 def _answer_event(call: ModelCall) -> Response:

@@ -17,7 +17,6 @@ from polyshare.serving.server.app import Application
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.connection import LimitedProtocol
 
-_MOST_CONNECTIONS = 256  # each can hold a body
 _SHUTDOWN_SECONDS = 25  # by default, Kubernetes kills a container after 30
 _log = logging.getLogger("polyshare")
 
@@ -51,7 +50,6 @@ def run(listener: socket.socket, current: Callable[[], Model], token: str) -> No
         access_log=False,
         server_header=False,
         proxy_headers=False,
-        limit_concurrency=_MOST_CONNECTIONS,
         timeout_graceful_shutdown=_SHUTDOWN_SECONDS,
     )
     server = uvicorn.Server(config)

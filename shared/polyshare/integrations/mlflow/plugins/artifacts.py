@@ -15,6 +15,7 @@ from mlflow.store.artifact.artifact_repo import ArtifactRepository
 
 from polyshare.api import AssetDocument
 from polyshare.client import Client
+from polyshare.data.options import PARAMETERS
 from polyshare.domain.assets import COMPLETE, split_path
 from polyshare.integrations.mlflow.destination import Destination
 from polyshare.integrations.mlflow.plugins.connection import connect
@@ -98,9 +99,12 @@ class _Loadable:
 
     def _mlmodel(self) -> str:
         from mlflow import pyfunc  # these modules load this one
-        from mlflow.models import Model
+        from mlflow.models import Model, ModelSignature
+        from mlflow.types import ParamSchema, ParamSpec
 
         model = Model(model_uuid=self._document.id.replace("-", ""), utc_time_created="")
+        params = [ParamSpec(name, "string", None) for name in (*PARAMETERS, "text")]
+        model.signature = ModelSignature(params=ParamSchema(params))  # MLflow drops the params that it doesn't list
         model.add_flavor("onnx", data=self._onnx)
         pyfunc.add_to_model(model, loader_module="polyshare.client.mlflow_model", data=self._onnx)
         text: str = model.to_yaml()
