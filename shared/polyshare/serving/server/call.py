@@ -53,7 +53,15 @@ def read_json(body: bytes) -> Any:
 
 
 def as_json(value: object, status: int = 200) -> Response:
-    return Response(msgspec.json.encode(value), status, media_type="application/json")
+    return _JsonResponse(msgspec.json.encode(value), status)
+
+
+class _JsonResponse(Response):
+    """Starlette's constructor takes several steps to work out these two headers."""
+
+    def __init__(self, body: bytes, status: int) -> None:
+        self.body, self.status_code, self.background = body, status, None
+        self.raw_headers = [(b"content-type", b"application/json"), (b"content-length", b"%d" % len(body))]
 
 
 def _as_query(name: str, value: str) -> str:
