@@ -56,9 +56,12 @@ class LimitedProtocol(HttpToolsProtocol):
             self._wait(self.patience)
 
     def on_response_complete(self) -> None:
+        self._wait_for_next_request()
+        super().on_response_complete()
+
+    def _wait_for_next_request(self) -> None:
         is_crowded = len(self.connections) > self.most_idle
         self.timeout_keep_alive = self.config.timeout_keep_alive if is_crowded else self.idle_seconds
-        super().on_response_complete()
         self._wait(self.timeout_keep_alive)
 
     def _wait(self, seconds: float) -> None:

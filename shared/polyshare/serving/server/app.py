@@ -40,19 +40,28 @@ _ROUTES: dict[str, dict[str, Handler]] = {
     f"{_MODEL}/infer": {"POST": open_inference.infer},
 }
 _LIVENESS = {"/healthz", "/v2/health/live"}
-_PROBES = {*_LIVENESS, "/readyz", "/v2/health/ready"}
+PROBES = {*_LIVENESS, "/readyz", "/v2/health/ready"}
 _LARGEST_QUICK_BODY = 4096  # bytes
 _log = logging.getLogger("polyshare")
 
 
-class _Request(msgspec.Struct):
-    """The parts of a request that the server needs. Starlette's Request would search the headers for each name."""
+class RequestHead(msgspec.Struct):
+    """A request without its body. Starlette's Request would search the headers for each name."""
 
     method: str
     path: str
-    headers: Mapping[str, str]
+    headers: Mapping[str, str]  # of a repeated header, the first
     query: bytes
-    receive: Receive
+
+    @classmethod
+    def of(cls, scope: Scope) -> RequestHead:
+        headers = {name.decode("latin-1"): value.decode("latin-1") for name, value in reversed(scope["headers"])}
+        return cls(scope["method"], route_path(scope), headers, scope["query_string"])
+
+
+class _Route(msgspec.Struct):
+    handler: Handler
+    model_path: re.Match[str] | None  # with the model's name and version
 
 
 class Application:
@@ -64,21 +73,48 @@ class Application:
         self.log_buffer = LogBuffer()  # flush it after the last request
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        path = route_path(scope)
-        if path in _PROBES:
-            response = as_json({"live": True}) if path in _LIVENESS else self._readiness()
+        request = RequestHead.of(scope)
+        if request.path in PROBES:
+            response = as_json({"live": True}) if request.path in _LIVENESS else self._readiness()
             await response(scope, receive, send)
             return
-        request = _Request(scope["method"], path, _headers(scope), scope["query_string"], receive)
-        log = RequestLog("serve", request.method, request.headers.get("traceparent"), self._telemetry)
         self._in_flight += 1
         try:
-            response = await self._respond(request, log)
-            log.end(response.status_code)
-            self.log_buffer.add(log)
+            response = await self._receive_and_respond(request, receive)
             await response(scope, receive, send)
         finally:
             self._in_flight -= 1
+
+    def is_quick(self, size: int) -> bool:
+        """Whether a body of so many bytes has only a few rows, which take less time than the change to a thread."""
+        try:
+            return size == 0 or (size <= _LARGEST_QUICK_BODY and self._current().predictor.takes == "rows")
+        except PolyshareError:
+            return True
+
+    def respond(self, request: RequestHead, body: bytes) -> Response:
+        """Answer a quick request that has arrived completely, and is no probe."""
+        log = RequestLog("serve", request.method, request.headers.get("traceparent"), self._telemetry)
+        try:
+            response = self._answer(self._route(request, log), request, body, log)
+        except Exception as error:
+            response = _refusal(error, request, log)
+        self._end(log, response)
+        return response
+
+    async def _receive_and_respond(self, request: RequestHead, receive: Receive) -> Response:
+        log = RequestLog("serve", request.method, request.headers.get("traceparent"), self._telemetry)
+        try:
+            route = self._route(request, log)
+            if self._in_flight > MOST_REQUESTS:
+                raise Unavailable(f"the server already has {MOST_REQUESTS} requests: try again")
+            body = await receive_body(receive, request.headers, LARGEST_BODY)
+            answer = partial(self._answer, route, request, body, log)
+            response = answer() if self.is_quick(len(body)) else await in_thread(answer, "prediction")
+        except Exception as error:
+            response = _refusal(error, request, log)
+        self._end(log, response)
+        return response
 
     def _readiness(self) -> Response:
         """The protocol's specification reads `live`, and KServe's client `ready`."""
@@ -88,29 +124,10 @@ class Application:
             return as_json({"live": True, "ready": False}, 503)
         return as_json({"live": True, "ready": True})
 
-    async def _respond(self, request: _Request, log: RequestLog) -> Response:
-        try:
-            return await self._answer(request, log)
-        except ClientDisconnect:
-            return Response(status_code=499)
-        except Refused as error:
-            refusal: PolyshareError = Invalid(for_http(str(error)))  # it can quote data, so it is not logged
-        except PolyshareError as error:
-            refusal = error
-        except Exception:
-            reference = uuid.uuid4().hex[:12]
-            with log.context():
-                _log.exception("serve failed (%s)", reference)
-            refusal = PolyshareError(f"internal error: search the server's log for {reference}")
-        log.fields["problem"] = refusal.slug
-        if request.path.startswith("/v2"):
-            return open_inference.refuse(refusal)
-        return problem(refusal)
-
-    async def _answer(self, request: _Request, log: RequestLog) -> Response:
-        self._check_token(request)
-        if self._in_flight > MOST_REQUESTS:
-            raise Unavailable(f"the server already has {MOST_REQUESTS} requests: try again")
+    def _route(self, request: RequestHead, log: RequestLog) -> _Route:
+        """Raises all refusals that don't depend on the body."""
+        if self._token:
+            self._check_token(request)
         path = request.path
         if named := _MODEL_PATH.fullmatch(path):
             path = _MODEL + (named["action"] or "")
@@ -122,14 +139,20 @@ class Application:
         log.route = path
         method = "GET" if request.method == "HEAD" else request.method
         if method not in _ROUTES[path]:
-            allowed = ", ".join(_ROUTES[path])
-            return problem(NotAllowed(f"{method} is not allowed here; allowed: {allowed}"), {"allow": allowed})
-        body = await _body(request)
+            raise _WrongMethod(method, ", ".join(_ROUTES[path]))
+        encoding = request.headers.get("content-encoding", "identity")
+        if encoding != "identity":
+            raise Invalid(f"the body is compressed with {encoding[:20]!r}: send it uncompressed")
+        return _Route(_ROUTES[path][method], named)
+
+    def _answer(self, route: _Route, request: RequestHead, body: bytes, log: RequestLog) -> Response:
+        query = dict(QueryParams(request.query)) if request.query else {}
         while True:
             model = self._current()
-            if named:
-                open_inference.check_name(model, named["name"], named["version"])
-            response = await _run(_ROUTES[path][method], request, model, body)
+            if route.model_path:
+                open_inference.check_name(model, route.model_path["name"], route.model_path["version"])
+            call = ModelCall(model, request.headers, query, body)
+            response = route.handler(call)
             if self._current() is model:  # otherwise it may have been revoked meanwhile
                 break
         log.about["model"] = model.version
@@ -137,32 +160,38 @@ class Application:
         response.raw_headers.append((b"polyshare-contract", model.contract.encode()))
         return response
 
-    def _check_token(self, request: _Request) -> None:
-        if not self._token:
-            return
+    def _end(self, log: RequestLog, response: Response) -> None:
+        log.end(response.status_code)
+        self.log_buffer.add(log)
+
+    def _check_token(self, request: RequestHead) -> None:
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
         if scheme.lower() != "bearer" or not hmac.compare_digest(token.strip().encode(), self._token.encode()):
             raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
 
 
-def _headers(scope: Scope) -> dict[str, str]:
-    """Of a repeated header, the first counts."""
-    return {name.decode("latin-1"): value.decode("latin-1") for name, value in reversed(scope["headers"])}
+class _WrongMethod(NotAllowed):
+    def __init__(self, method: str, allowed: str) -> None:
+        super().__init__(f"{method} is not allowed here; allowed: {allowed}")
+        self.allowed = allowed
 
 
-async def _body(request: _Request) -> bytes:
-    encoding = request.headers.get("content-encoding", "identity")
-    if encoding != "identity":
-        raise Invalid(f"the body is compressed with {encoding[:20]!r}: send it uncompressed")
-    return await receive_body(request.receive, request.headers, LARGEST_BODY)
+def _refusal(error: Exception, request: RequestHead, log: RequestLog) -> Response:
+    if isinstance(error, ClientDisconnect):
+        return Response(status_code=499)
+    if isinstance(error, _WrongMethod):
+        return problem(NotAllowed(error.message), {"allow": error.allowed})
+    refusal = _for_caller(error, log)
+    log.fields["problem"] = refusal.slug  # the message can quote the caller's data
+    return open_inference.refuse(refusal) if request.path.startswith("/v2") else problem(refusal)
 
 
-async def _run(handler: Handler, request: _Request, model: Model, body: bytes) -> Response:
-    """A few rows take less time than the change to a thread."""
-    query = dict(QueryParams(request.query)) if request.query else {}
-    call = ModelCall(model, request.headers, query, body)
-    is_quick = not body or (model.predictor.takes == "rows" and len(body) <= _LARGEST_QUICK_BODY)
-    if is_quick:
-        return handler(call)
-    response: Response = await in_thread(partial(handler, call), "prediction")
-    return response
+def _for_caller(error: Exception, log: RequestLog) -> PolyshareError:
+    if isinstance(error, Refused):
+        return Invalid(for_http(str(error)))
+    if isinstance(error, PolyshareError):
+        return error
+    reference = uuid.uuid4().hex[:12]
+    with log.context():
+        _log.error("serve failed (%s)", reference, exc_info=error)
+    return PolyshareError(f"internal error: search the server's log for {reference}")
