@@ -21,6 +21,9 @@ _LOOKS_LIKE = re.compile(
     rf"[-+−(]?(?:{_CURRENCY})?-?(?:\d+(?:[.,'’\s]\d+)*[.,]?|[.,]\d+)(?:e[-+]?\d+)?\s?(?:%|{_CURRENCY})?\)?|[-+]?inf",
     re.IGNORECASE,
 )
+_PLAIN = re.compile(r"-?\d+(\.\d+)?(e[-+]?\d{1,2})?", re.ASCII)
+_PLAIN_GAPS = ("", "NA", "N/A", "?", "null", "NULL")
+_FEW_ROWS = 16  # Python reads so few cells faster than it calls Arrow
 _SAMPLE = 200  # rows that show how a file writes numbers
 _MAX_LENGTH = 64  # a longer text is not a number
 _ADVICE = "--param decimal=point or decimal=comma"
@@ -49,7 +52,7 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
     elif _assumed(table, options, has_commas=False) == "." and "," not in _needed_earlier(table, name):
         found = _plain(cells, room)
-        if found and table.conventions and (row := pc.index(pc.match_substring(cells, "."), True).as_py()) >= 0:
+        if found and table.conventions and (row := _first_with_point(cells)) >= 0:
             table.conventions.marks[name] = {"."}
             table.conventions.use(name, ".", table.where(row, name))
     found = found or _spelled(table, name, options)
@@ -70,6 +73,11 @@ def decimal_mark(table: Table) -> str:
 def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
     """The fast way, for numbers as programs write them."""
     values, start = np.empty(len(cells)) if room is None else room, 0
+    if len(cells) <= _FEW_ROWS:
+        texts = cells.to_pylist()
+        if all(text in _PLAIN_GAPS or _PLAIN.fullmatch(text) for text in texts):
+            values[:] = [np.nan if text in _PLAIN_GAPS else float(text) for text in texts]
+            return Numbers(values)
     gaps = None
     for chunk in (*cells[:_SAMPLE].chunks, *cells[_SAMPLE:].chunks):  # a cast that fails is slow, so start small
         while True:
@@ -80,9 +88,16 @@ def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
             except pa.ArrowInvalid:
                 if gaps is not None:
                     return None
-                gaps = pa.array(("", "NA", "N/A", "?", "null", "NULL"))
+                gaps = pa.array(_PLAIN_GAPS)
         start += len(chunk)
     return Numbers(values)
+
+
+def _first_with_point(cells: Cells) -> int:
+    """The first row whose text has a point, or -1."""
+    if len(cells) <= _FEW_ROWS:
+        return next((row for row, text in enumerate(cells.to_pylist()) if "." in text), -1)
+    return int(pc.index(pc.match_substring(cells, "."), True).as_py())
 
 
 def _spelled(table: Table, name: str, options: Options) -> Numbers:
