@@ -114,9 +114,16 @@ class Reader:
                 categories={one["equals"] for one in self.encoding if "equals" in one},
                 bare=not self.had_header,
                 texts=takes_one_text,
+                every_row=not self.labelled,
             )
         takes_numbers = all(one["dtype"] != "string" for one in self.inputs)
-        return Expected(names=names, bare=not self.labelled, numbers=takes_numbers, texts=takes_one_text)
+        return Expected(
+            names=names,
+            bare=not self.labelled,
+            numbers=takes_numbers,
+            texts=takes_one_text,
+            every_row=not self.labelled,
+        )
 
     def named(self, table: Table) -> Table:
         """The table with the encoding's column names. If it or the training had no header, positions decide."""

@@ -122,14 +122,21 @@ def check_size(file: str, rows: int, columns: int) -> None:
 
 def columns_of(rows: Iterable[Row], width: int) -> tuple[list[Cells], np.ndarray]:
     """The columns and line numbers of rows that have `width` cells each."""
-    chunks: list[list[Any]] = [[] for _ in range(width)]
+    batches = []  # the cells of each are joined column by column, because an array for each column is slow
     lines: list[int] = []
     rows = iter(rows)
     while batch := list(itertools.islice(rows, 500)):
         lines += [line for line, _ in batch]
-        for column, cells in zip(chunks, zip(*(cells for _, cells in batch), strict=True), strict=True):
-            column.append(pa.array(cells, pa.string()))
-    return [pa.chunked_array(column, pa.string()) for column in chunks], np.array(lines, np.int64)
+        by_column = itertools.chain.from_iterable(zip(*(cells for _, cells in batch), strict=True))
+        batches.append((pa.table([pa.array(list(by_column), pa.string())], ["cells"])[0], len(batch)))
+
+    def column(at: int) -> Cells:
+        slices = [joined.slice(at * count, count) for joined, count in batches]
+        if len(slices) == 1:
+            return slices[0]
+        return pa.chunked_array([chunk for cells in slices for chunk in cells.chunks], pa.string())
+
+    return list(map(column, range(width))), np.array(lines, np.int64)
 
 
 def as_text(value: object) -> str:

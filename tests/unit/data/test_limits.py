@@ -47,3 +47,35 @@ def test_wide_table_and_long_cell_are_read(tmp_path):
     rows = [["x" * 2 * MIB if n == 1 else "y", *[n + 0.5] * 5000, n % 2] for n in range(4)]
     found, _ = read(tmp_path, text(rows, [f"gene {n}" for n in range(5002)]), drop="gene 0")
     assert found.train.x.tolist() == [row[1:-1] for row in rows]
+
+
+WIDE = 20_000
+WIDE_BODIES = {
+    "names": [",".join(f"c{at}" for at in range(WIDE)), ",".join("1" * WIDE)],
+    "one name": [",".join("c" * WIDE), ",".join("1" * WIDE)],
+    "blank lines": [",".join(f"c{at}" for at in range(WIDE)), ",".join("1" * WIDE), *[""] * 5000, ",".join("1" * WIDE)],
+}
+CAPPED_BODY = """
+import resource, sys
+from polyshare.data.files import header, parts, sources
+from polyshare.data.options import Options
+from polyshare.data.report import ReadingReport
+def read(body):
+    source, expected = sources.Source.in_memory("a.csv", body), header.Expected(names=["c"], every_row=True)
+    return list(parts.read(source, Options(), ReadingReport(), expected))
+def peak():
+    return next(int(line.split()[1]) for line in open("/proc/self/status") if line.startswith("VmHWM")) >> 10
+resource.setrlimit(resource.RLIMIT_CPU, (10, 10))
+read(b"a,b\\n1,2\\n")
+before = peak()
+print(len(read(sys.stdin.buffer.read())[0].columns), peak() - before)
+"""
+
+
+@pytest.mark.parametrize("name", WIDE_BODIES)
+def test_short_file_with_many_columns_takes_little_time_and_memory(name):
+    body = "\n".join(WIDE_BODIES[name])
+    done = subprocess.run([sys.executable, "-c", CAPPED_BODY], input=body, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    columns, mebibytes = map(int, done.stdout.split())
+    assert (columns, mebibytes < 64) == (WIDE, True), mebibytes

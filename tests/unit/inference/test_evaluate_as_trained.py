@@ -113,3 +113,11 @@ def test_partners_model_chooses_no_rows_and_the_owner_is_warned(run):
     assert any(line.startswith("the model was trained with --param missing=-200") for line in found["warnings"])
     book = xlsx(hard=[["x", "y"], [1, 5], [2, 7]], easy=[["x", "y"], [1, 1], [2, 2]])
     assert "choose one with --param sheet" in refusal(run, {"a.xlsx": book}, NUMBER, trained(sheet="easy"), blind=True)
+
+
+def test_empty_rows_do_not_change_an_evaluation(run):
+    plain, with_empty_rows = (
+        run(table, NUMBER, trained()) for table in ("x,y\n1,1\n2,3\n", "x,y\n,\n1,1\n,\n2,3\n,\n")
+    )
+    assert outcome(with_empty_rows) == outcome(plain)
+    assert not any("without a label" in notice for notice in with_empty_rows["notices"])

@@ -11,17 +11,16 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any, TypeVar
 
-import numpy as np
 import pyarrow as pa
-import pyarrow.csv
 
 from polyshare.data.cells import numbers
-from polyshare.data.files import grid, header
+from polyshare.data.files import grid, header, regular
 from polyshare.data.files.charsets import Text
+from polyshare.data.files.left_out import LeftOut
 from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
-from polyshare.data.table import MAX_COLUMNS, Cells, Row, Table, check_size, columns_of
+from polyshare.data.table import MAX_COLUMNS, Row, Table, check_size, columns_of
 
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 _SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
@@ -39,7 +38,6 @@ _SPACE_MIN_REGULAR = 0.8  # share of the rows
 _SPACE_WEIGHT = 0.95
 # The lines of a real quoted text can each have a few separators by chance.
 _CHANCE_CELLS, _CHANCE_CELLS_WITH_TABS = 3, 1
-_MIN_BLOCK, _BLOCK_PER_COLUMN = 1024**2, 16 * 1024  # bytes that Arrow parses at once
 _T = TypeVar("_T")
 
 
@@ -48,11 +46,11 @@ def read(
 ) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
     top, rows, separator, is_spaced = _start(file, text, options, report, expected)
-    body = None
+    left_out, piece = LeftOut(), None
     if not is_spaced and most is None:
-        body = _regular(text, separator, top.width, top.line, skip=top.line - 1)
-    body = body or columns_of(grid.whole_rows(file, itertools.islice(rows, most), top.width, report), top.width)
-    return grid.table(file, top, *body, separator, report)
+        piece = regular.parse(text, separator, top, top.line, left_out, skip=top.line - 1)
+    piece = piece or columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
+    return grid.table(file, top, piece, left_out, separator, report)
 
 
 def parts(
@@ -61,20 +59,22 @@ def parts(
     """Like `read`, in parts of about `size` characters."""
     top, _, separator, is_spaced = _start(file, text, options, report, expected)
 
-    def pieces() -> Iterator[tuple[list[Cells], np.ndarray]]:
+    def pieces(left_out: LeftOut) -> Iterator[grid.Piece]:
         rest, line = itertools.islice(lines(file, text), top.line - 1, None), top.line
-        while block := take(rest, size):
-            regular = None if is_spaced else _regular("".join(block).encode(), separator, top.width, line)
-            if regular is None:
+        block = take(rest, size)
+        while block and not is_spaced:
+            piece = regular.parse("".join(block).encode(), separator, top, line, left_out)
+            if piece is None:
                 break
-            yield regular
+            yield piece
             line += len(block)
-        numbered = records(file, itertools.chain(block, rest), separator, report, first=line)
-        rows = grid.whole_rows(file, numbered, top.width, report)
+            block = take(rest, size)
+        numbered = records(file, itertools.chain(block, rest), separator, report, first=line, is_spaced=is_spaced)
+        rows = grid.whole_rows(file, numbered, top, left_out)
         while some := take(rows, size, lambda row: sum(map(len, row[1])) + top.width):
             yield columns_of(some, top.width)
 
-    return grid.tables(file, top, pieces(), separator, report)
+    return grid.tables(file, top, pieces, LeftOut(), separator, report)
 
 
 def take(rows: Iterator[_T], size: int, length: Callable[[Any], int] = len) -> list[_T]:
@@ -97,10 +97,21 @@ def lines(file: str, text: Any) -> Iterator[str]:
 
 
 def records(
-    file: str, text: Iterable[str], separator: str, report: ReadingReport, skip: int = 0, first: int = 1
+    file: str,
+    text: Iterable[str],
+    separator: str,
+    report: ReadingReport,
+    skip: int = 0,
+    first: int = 1,
+    *,
+    is_spaced: bool = True,
 ) -> Iterator[Row]:
-    """The rows of a text that starts in line `first`. A quotation mark that is never closed is part of its cell."""
+    """The rows of a text that starts in line `first`. A quotation mark that is never closed is part of its cell.
+
+    Cells keep the spaces at their start, unless the text `is_spaced` or their row has spaces before a quoted cell.
+    """
     rest, again, used = itertools.islice(text, skip, None), deque[str](), list[str]()
+    spaced_quote = re.compile(f'(?:^|{re.escape(separator)}) +"')
 
     def feed() -> str | None:
         line = again.popleft() if again else next(rest, None)
@@ -111,14 +122,21 @@ def records(
             check_size(file, 1, line.count(separator) + 1)
         return line.replace("\t", " ").strip() + "\n" if separator == " " else line
 
-    def reader(source: Iterable[str], **more: Any) -> Iterator[list[str]]:
-        return csv.reader(source, delimiter=separator, skipinitialspace=True, **more)
+    def reader(source: Iterable[str], *, skips: bool, **more: Any) -> Iterator[list[str]]:
+        return csv.reader(source, delimiter=separator, skipinitialspace=skips, **more)
+
+    def readers() -> dict[bool, Iterator[list[str]]]:
+        return {skips: reader(iter(feed, None), skips=skips, strict=True) for skips in (False, True)}
 
     chance_cells = _CHANCE_CELLS_WITH_TABS if separator == "\t" else _CHANCE_CELLS
-    number = first + skip
+    number, skips = first + skip, is_spaced
     while True:
+        by_rule = readers()
         try:
-            for cells in reader(iter(feed, None), strict=True):
+            while (line := again.popleft() if again else next(rest, None)) is not None:
+                again.appendleft(line)
+                skips = is_spaced or (' "' in line and spaced_quote.search(line) is not None)
+                cells = next(by_rule[skips])
                 has_whole_lines = len(used) > 1 and all(line.count(separator) == len(cells) - 1 for line in used)
                 if has_whole_lines and len(cells) > chance_cells:
                     raise csv.Error("the quotation marks are in different rows")
@@ -133,9 +151,9 @@ def records(
                     "a cell"
                 ) from error
         line = used[0].rstrip("\r\n") + "\n"
-        cells = next(reader([line], escapechar="\\" if '\\"' in line else None))
+        cells = next(reader([line], skips=skips, escapechar="\\" if '\\"' in line else None))
         if cells[-1].endswith("\n"):
-            cells = next(reader([line], quoting=csv.QUOTE_NONE))
+            cells = next(reader([line], skips=skips, quoting=csv.QUOTE_NONE))
             report.warn(f"{file}, line {number}: a quotation mark is not closed, and is read as text")
         again.extendleft(reversed(used[1:]))
         used.clear()
@@ -151,10 +169,11 @@ def _start(
     head = _head(file, text, options.skip)
     stated = _excel_separator(head)
     separator = options.separator or stated or _guess_separator(file, head, expected)
-    rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated))
+    is_spaced = separator == " " or any(f'{separator} "' in line for line in head)
+    rows = records(file, lines(file, text), separator, report, skip=options.skip + bool(stated), is_spaced=is_spaced)
     quoted = all(line.startswith(('"', "#")) for line in head)
     top, rows = header.find(file, rows, options, report, expected, quoted=quoted)
-    return top, rows, separator, separator == " " or any(f'{separator} "' in line for line in head)
+    return top, rows, separator, is_spaced
 
 
 def _head(file: str, text: Any, skip: int) -> list[str]:
@@ -182,7 +201,9 @@ def _guess_separator(file: str, head: list[str], expected: header.Expected) -> s
     """The separator that gives most rows the same width, and leaves the fewest other separators in their cells."""
     if _is_one_column(file, head, expected):
         return _NONE
-    if head and _QUOTED_NAMES.fullmatch(head[0]):
+    if not head:  # the file can have rows of empty cells between tabs
+        return "\t"
+    if _QUOTED_NAMES.fullmatch(head[0]):
         return " "
     scores = {separator: _score(file, head, separator) for separator in (*_SEPARATORS, " ")}
     best = max(scores, key=scores.__getitem__)
@@ -192,11 +213,11 @@ def _guess_separator(file: str, head: list[str], expected: header.Expected) -> s
 def _is_one_column(file: str, head: list[str], expected: header.Expected) -> bool:
     """Whether each line is one cell, because the model expects one column and the file doesn't contradict it."""
     first = head[0] if head else ""
-    names = set(map(key, expected.names))
-    if head and len(expected.names) == 1 and key(first.strip().strip('"')) in names:
+    if head and len(expected.names) == 1 and key(first.strip().strip('"')) in map(key, expected.names):
         return True
     if not expected.texts:
         return False
+    names = set(map(key, expected.names))
     if any(key(cell) in names for line in head[:_NAME_LINES] for cell in re.split(r'[\t;|,"]', line)):
         return False
     if file.lower().endswith(".txt"):  # usually a list of sentences, which can have commas
@@ -209,16 +230,16 @@ def _score(file: str, head: list[str], separator: str) -> float:
     if not any(separator in line for line in head):
         return 0
     rows = [cells for _, cells in records(file, head, separator, ReadingReport())]
-    regular = _regular_rows(rows)
-    if not regular:
+    usual = _regular_rows(rows)
+    if not usual:
         return 0
-    cells = [cell.strip() for row in regular[-_SCORED_ROWS:] for cell in row[:_SCORED_COLUMNS]]
+    cells = [cell.strip() for row in usual[-_SCORED_ROWS:] for cell in row[:_SCORED_COLUMNS]]
     texts = [cell for cell in cells if not _is_one_number(cell)]
     clean = len(cells) - sum(1 for text in texts if _OTHER_SEPARATOR.search(text))
-    score = len(regular) / len(rows) * (1 + clean / len(cells))
+    score = len(usual) / len(rows) * (1 + clean / len(cells))
     if separator != " ":
         return score
-    if len(cells) - len(texts) < _SPACE_MIN_NUMBERS * len(cells) or len(regular) < _SPACE_MIN_REGULAR * len(rows):
+    if len(cells) - len(texts) < _SPACE_MIN_NUMBERS * len(cells) or len(usual) < _SPACE_MIN_REGULAR * len(rows):
         return 0
     return score * _SPACE_WEIGHT
 
@@ -239,22 +260,3 @@ def _regular_rows(rows: list[list[str]]) -> list[list[str]]:
 
 def _is_one_number(cell: str) -> bool:
     return numbers.looks_like(cell) and not cell.endswith(",") and " " not in cell
-
-
-def _regular(text: Any, separator: str, width: int, first: int, skip: int = 0) -> tuple[list[Cells], np.ndarray] | None:
-    """The columns and line numbers of rows that start in line `first`; None unless each line is one whole row."""
-    names = [str(at) for at in range(width)]
-    block = min(max(_MIN_BLOCK, width * _BLOCK_PER_COLUMN), MAX_LINE // 2)
-    try:
-        found = pyarrow.csv.read_csv(
-            pa.BufferReader(text),
-            pyarrow.csv.ReadOptions(column_names=names, skip_rows=skip, block_size=block),
-            pyarrow.csv.ParseOptions(delimiter=separator, ignore_empty_lines=False),
-            pyarrow.csv.ConvertOptions(column_types=dict.fromkeys(names, pa.string()), check_utf8=False),
-        )
-    except pa.ArrowInvalid:
-        return None
-    buffers = (chunk.buffers()[2] for column in found.columns for chunk in column.chunks)
-    if any(b"\n" in data or b"\r" in data for data in map(bytes, buffers)):
-        return None
-    return found.columns, np.arange(first, first + len(found))

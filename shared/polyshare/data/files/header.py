@@ -32,6 +32,7 @@ _TITLE_COLUMNS = 3  # which lie within this many columns
 _MIN_BARE_HEADER = 4  # the columns 0, 1, 2, … that are a header although none is expected
 _MAX_INDEX_GAPS = 0.05  # a column with a larger share of empty cells has measurements, and is no index
 _EMAIL_OR_ID = re.compile(r"\w@\w+\.|\d-\d+-\d")  # such a cell is data, and never a name
+_IN_SINGLE_QUOTES = re.compile(r"'(.+)'")
 _ADVICE = "--param header=true or false; skip=N skips the first lines"
 
 
@@ -44,6 +45,7 @@ class Expected:
     bare: bool = False  # in doubt, there is no header
     numbers: bool = False  # the data have no texts
     texts: bool = False  # in doubt, there is one column
+    every_row: bool = False  # a model answers the file, so a row of only missing values is a row too
 
 
 @dataclass(frozen=True)
@@ -52,7 +54,13 @@ class Top:
 
     names: list[str] | None
     width: int
-    line: int  # of the first row of data
+    line: int  # from which on the lines are rows of data
+    every_row: bool  # as in Expected
+
+    @property
+    def has_blank_rows(self) -> bool:
+        """Whether a blank line above the last row is a row: spreadsheets write an empty cell of one column so."""
+        return self.every_row and self.width == 1
 
 
 def find(
@@ -62,7 +70,45 @@ def find(
     head = _head(file, rows)
     seen = [(line, [cell.strip() for cell in cells]) for line, cells in head if any(map(str.strip, cells))]
     if not seen:
+        top = _of_empty_rows(file, head, expected)
+    else:
+        top = _of_sample(file, head, seen, options, report, expected, quoted=quoted)
+    is_below_blank_lines = top.names is None and top.line > options.skip + 1 and not (seen and seen[0][0] < top.line)
+    if expected.every_row and is_below_blank_lines:
+        report.notice(f"{file}: the first row is in line {top.line}")
+    return top, itertools.chain((row for row in head if row[0] >= top.line), rows)
+
+
+def is_comment(cells: list[str]) -> bool:
+    """Whether a row is a comment. A colour such as #ff0000 and a column named `#` are not comments."""
+    if not cells:
+        return False
+    first = cells[0].lstrip()
+    if len(cells) == 1 and first.startswith(("#", "%", "//", "```", "----", "====")):
+        return first.lower() not in words.NO_VALUE
+    return re.match(r"(#+|//) +\S", first) is not None
+
+
+def _of_empty_rows(file: str, head: list[Row], expected: Expected) -> Top:
+    """The start of a table that has no values at all."""
+    rows = [(line, cells) for line, cells in head if _is_empty_row(cells)]
+    if not (rows and expected.every_row):
         raise Unreadable(f"{file} is empty")
+    line, cells = rows[0]
+    return Top(None, len(cells), line, every_row=True)
+
+
+def _of_sample(
+    file: str,
+    head: list[Row],
+    seen: list[Row],
+    options: Options,
+    report: ReadingReport,
+    expected: Expected,
+    *,
+    quoted: bool,
+) -> Top:
+    """The start of a table. `seen` has those rows of the `head` that have values."""
     sample = _Sample(file, [cells for _, cells in seen], [line for line, _ in seen])
     at, is_header = sample.start(options.header, expected, report)
     if at:
@@ -83,21 +129,20 @@ def find(
                 f"{file}: skipped line {seen[at][0]}, which has units or other texts above columns of numbers"
             )
             at += 1
-    if at == len(seen):
+    width = len(names) if names else sample.width
+    starts = [line for line, _ in seen[at : at + 1]]
+    if expected.every_row and is_header:
+        starts += [line for line, _ in head if line > seen[at - 1][0]]
+    elif expected.every_row and not at:
+        starts += [line for line, cells in head if len(cells) == width and _is_empty_row(cells)]
+    if not starts:
         raise Unreadable(f"{file} has a header and no rows")
-    line = seen[at][0]
-    top = Top(names, len(names) if names else sample.width, line)
-    return top, itertools.chain((row for row in head if row[0] >= line), rows)
+    return Top(names, width, min(starts), expected.every_row)
 
 
-def is_comment(cells: list[str]) -> bool:
-    """Whether a row is a comment. A colour such as #ff0000 and a column named `#` are not comments."""
-    if not cells:
-        return False
-    first = cells[0].lstrip()
-    if len(cells) == 1 and first.startswith(("#", "%", "//", "```", "----", "====")):
-        return first.lower() not in words.NO_VALUE
-    return re.match(r"(#+|//) +\S", first) is not None
+def _is_empty_row(cells: list[str]) -> bool:
+    """Whether a line has separators or quotation marks, and no value. A blank line has neither."""
+    return (len(cells) > 1 or cells == [""]) and not any(map(str.strip, cells))
 
 
 def _head(file: str, rows: Iterator[Row]) -> list[Row]:
@@ -148,8 +193,12 @@ class _Sample:
         used = [column for column in range(self.width) if any(row[column] for row in later)]
         self.used = len(used)  # the number of columns that are not empty
         self.examined = sorted({*used[:_EDGE_COLUMNS], *used[-_EDGE_COLUMNS:]})
-        kinds = {column: Counter(_kind(row[column]) for row in later[-_TYPE_ROWS:]) for column in self.examined}
-        self.typed = [column for column, kind in kinds.items() if kind["value"] > _VALUES_PER_TEXT * kind["text"]]
+        self._last = later[-_TYPE_ROWS:]
+
+    @cached_property
+    def typed(self) -> list[int]:
+        kinds = {column: Counter(_kind(row[column]) for row in self._last) for column in self.examined}
+        return [column for column, kind in kinds.items() if kind["value"] > _VALUES_PER_TEXT * kind["text"]]
 
     def start(self, stated: bool | None, expected: Expected, report: ReadingReport) -> tuple[int, bool]:
         """The position of the table's first row, and whether that is a header. `stated` is the parameter `header`."""
@@ -172,7 +221,7 @@ class _Sample:
 
     def names(self, at: int) -> list[str]:
         """The column names in a header, without single quotation marks and without the mark of a comment."""
-        row = [re.sub(r"^'(.+)'$", r"\1", name) for name in self.rows[at]]
+        row = [quoted[1] if (quoted := _IN_SINGLE_QUOTES.fullmatch(name)) else name for name in self.rows[at]]
         if row[0] == "#" and len(row) == self.width + 1:
             return row[1:]
         if is_comment(row) and not row[0].startswith("# of "):
@@ -240,7 +289,9 @@ class _Sample:
         keys -= numeric  # rows of data can have some of these too
         if not keys:
             return None
-        matches = [len(keys & set(map(key, row))) for row in self.rows[: first + _HEADER_DISTANCE]]
+        if first == 0 and keys <= set(map(key, self.rows[0])):
+            return 0
+        matches = [len(keys & set(map(key, set(row)))) for row in self.rows[: first + _HEADER_DISTANCE]]
         if max(matches) > len(keys) / 2:
             return matches.index(max(matches))
         return None

@@ -12,12 +12,14 @@ from typing import Any
 import openpyxl
 
 from polyshare.data.files import grid, header
+from polyshare.data.files.left_out import LeftOut
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
 from polyshare.data.table import Row, Table, as_text, columns_of
 
 _SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
+_MAX_EMPTY_CELLS = 1_000_000  # in empty rows, which take memory but no room in the file
 
 
 def read(
@@ -30,9 +32,24 @@ def read(
         book = openpyxl.load_workbook(packed, read_only=True, data_only=True, keep_links=False)
         sheet, width = _choose(file, book.worksheets, options.sheet, report)
         padded = ((line, cells + [""] * (width - len(cells))) for line, cells in _rows(sheet) if line > options.skip)
-        top, rows = header.find(file, padded, options, report, expected)
-        columns, lines = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top.width, report), top.width)
-    return grid.table(file, top, columns, lines, "", report)
+        complete = _with_empty_rows(file, padded, width) if expected.every_row else padded
+        top, rows = header.find(file, complete, options, report, expected)
+        left_out = LeftOut()
+        piece = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
+    return grid.table(file, top, piece, left_out, "", report)
+
+
+def _with_empty_rows(file: str, rows: Iterator[Row], width: int) -> Iterator[Row]:
+    """Add the empty rows between the first and the last row. A sheet doesn't store them."""
+    previous, count = 0, 0
+    for line, cells in rows:
+        gap = range(previous + 1, line) if previous else range(0)
+        count += len(gap)
+        if count * width > _MAX_EMPTY_CELLS:
+            raise Unreadable(f"{file} has {count:,} empty rows above row {line}: delete them")
+        yield from ((number, [""] * width) for number in gap)
+        yield line, cells
+        previous = line
 
 
 def _choose(file: str, sheets: list[Any], stated: str | None, report: ReadingReport) -> tuple[Any, int]:

@@ -16,7 +16,7 @@ from polyshare.data import encoding
 from polyshare.data.cells import dates, moments, numbers, times, words
 from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
-from polyshare.data.files.grid import TOTAL
+from polyshare.data.files.footer import TOTAL
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Topic, as_typed, counted, listed
 from polyshare.data.table import Table

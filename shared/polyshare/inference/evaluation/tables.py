@@ -117,7 +117,7 @@ class EvaluationTables:
 
     def _expected_header(self) -> Expected:
         if self._trained:
-            return replace(self._model.expected(), texts=False)
+            return replace(self._model.expected(), texts=False, every_row=False)
         # A target that is a cell would make its row the header, so a blind evaluation gives no hint.
         if self._request.blind:
             return Expected()
