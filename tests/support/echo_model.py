@@ -1,5 +1,7 @@
 """ONNX files that answer with their own inputs, written without the package onnx: they show how data were read."""
 
+import numpy as np
+
 _TYPES = {"float32": 1, "uint8": 2, "int32": 6, "int64": 7, "string": 8, "bool": 9, "float64": 11}
 
 
@@ -28,6 +30,33 @@ def operator_model(path, operator, takes, gives):
     graph = _field(2, "one") + _field(1, _field(1, "X") + _field(2, "Y") + _field(4, operator))
     graph += _field(11, _value("X", "float32", takes)) + _field(12, _value("Y", "float32", gives))
     return _saved(path, graph)
+
+
+def weighted_model(path, name, weights):
+    """Answers the sum of its input times the weights, so each misplaced value shows. A row has their shape."""
+    graph = _node("Flatten", [name], "flat") + _node("MatMul", ["flat", "weights"], "logits")
+    graph += _constant("weights", weights.reshape(-1, 1))
+    graph += _field(11, _value(name, weights.dtype.name, (None, *weights.shape)))
+    return _saved(path, _field(2, "weighted") + graph + _field(12, _value("logits", weights.dtype.name, (None, 1))))
+
+
+def token_model(path):
+    """Answers the sum of the numbers of its tokens. Those of a pair's second text count twice."""
+    graph = _node("Add", ["attention_mask", "token_type_ids"], "times") + _node("Mul", ["input_ids", "times"], "each")
+    graph += _node("ReduceSum", ["each", "axis"], "sum") + _constant("axis", np.array([1], np.int64))
+    graph += _node("CastLike", ["sum", "float"], "logits") + _constant("float", np.zeros(1, np.float32))
+    for name in ("input_ids", "attention_mask", "token_type_ids"):
+        graph += _field(11, _value(name, "int64", (None, None)))
+    return _saved(path, _field(2, "tokens") + graph + _field(12, _value("logits", "float32", (None, 1))))
+
+
+def _node(operator, inputs, output):
+    return _field(1, b"".join(_field(1, name) for name in inputs) + _field(2, output) + _field(4, operator))
+
+
+def _constant(name, array):
+    sizes = b"".join(_field(1, size) for size in array.shape)
+    return _field(5, sizes + _field(2, _TYPES[array.dtype.name]) + _field(8, name) + _field(9, array.tobytes()))
 
 
 def _saved(path, graph):

@@ -14,8 +14,9 @@ from file_rows import FileRows
 from rows import cast
 
 from polyshare.data import layout
+from polyshare.data.conversion import Input, Values
 from polyshare.data.files import formats, sources
-from polyshare.data.inputs import Input, Reader, RulesWithInputs, Values, takes_images
+from polyshare.data.inputs import Reader, RulesWithInputs, takes_images
 from polyshare.data.report import ReadingReport, Unreadable, listed
 from polyshare.data.table import Table
 

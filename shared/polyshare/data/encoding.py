@@ -7,6 +7,7 @@ An encoding describes the columns of X, in order:
 | {"column": "mass", "unit": "g"} | the number; `unit` if the training cells had one |
 | {"column": "mass", "missing": 4050.0} | the number, or 4050.0 if the cell is empty, NA or the like |
 | {"column": "island", "equals": "Biscoe"} | 1 if the cell has this text, else 0 |
+| {"column": "drug", "equals": "None", "missing": 1.0} | also 1 if the cell is empty, as pandas makes it |
 | {"column": "at", "time": "days", "missing": 19754.0} | days since 1970, with the time of day as a fraction |
 | {"column": "at", "time": "hour", "missing": 12.0} | hours since midnight, of a column that has times without dates |
 | {"column": "at", "time": "month", "wave": "sin", "cycles": 2} | sin(2π × 2 × month / 12), or 0 if missing |
@@ -21,20 +22,59 @@ The `order` of a date's feature, such as "dmy", is that of the training data. It
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 
-from polyshare.data.cells import dates, moments, numbers, prose, times, words
+from polyshare.data import converters
+from polyshare.data.cells import numbers
+from polyshare.data.converters import Reading
 from polyshare.data.options import Options
-from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted
+from polyshare.data.report import ReadingReport, Unreadable, counted
 from polyshare.data.table import Table, check_size
 
 Feature = dict[str, Any]
 Encoding = list[Feature]
 _KINDS = {"equals": "categories", "time": "dates", "part": "dates", "word": "texts"}  # by key; else numbers
+
+
+class Encoder:
+    """An encoding with a converter for each of its columns. X has float64. All methods raise Unreadable."""
+
+    def __init__(self, encoding: Encoding, options: Options) -> None:
+        self._width = len(encoding)
+        self._converters = [
+            converters.BY_KIND[kind]([encoding[at] for at in positions], positions, options)
+            for kind, positions in _groups(encoding)
+        ]
+
+    def batches(self, reading: Reading, size: int) -> Iterator[np.ndarray]:
+        """X, with at most `size` rows at a time. The cells are read as those of one table."""
+        values = [converter.read(reading) for converter in self._converters]
+        count = len(reading.rows)
+        check_size(reading.rows.file, min(size, count) * self._width, 1)
+        for start in range(0, count, size):
+            x = np.empty((min(size, count - start), self._width), order="F")
+            for converter, own in zip(self._converters, values, strict=True):
+                converter.write(own, start, x)
+            yield x
+
+    def fill(self, x: np.ndarray, reading: Reading) -> None:
+        """Write all rows to `x`, with only one column in memory besides."""
+        for converter in self._converters:
+            if isinstance(converter, converters.Numbers):
+                values = converter.read(reading, x[:, converter.span])
+            else:
+                values = converter.read(reading)
+            converter.write(values, 0, x)
+
+    def complete(self, x: np.ndarray, reading: Reading) -> None:
+        """Treat the numbers in an X that the caller has made like those in a table."""
+        for converter in self._converters:
+            if isinstance(converter, converters.Numbers):
+                converter.complete(x[:, converter.span], reading)
 
 
 def apply(
@@ -45,89 +85,33 @@ def apply(
     known: Mapping[str, numbers.Numbers] = {},
     room: np.ndarray | None = None,
 ) -> np.ndarray:
-    """The rows of X in float64. Raises Unreadable naming a missing column or a cell that doesn't fit.
+    """X of a training's table, whose values aren't compared with their own bounds. Raises Unreadable.
 
     `known` has the columns that were read as numbers already; `room` is an array to use as X.
     """
     check_size(table.file, len(table) * len(encoding), 1)
     x = np.empty((len(table), len(encoding)), order="F") if room is None else room
-    for column in _read(encoding, table, options, report, known):
-        column.write(x, 0)
+    unbounded = [{key: value for key, value in feature.items() if key != "bounds"} for feature in encoding]
+    Encoder(unbounded, options).fill(x, Reading(table, names_in(table, encoding), report, known))
     return x
 
 
-def batches(
-    encoding: Encoding, table: Table, options: Options, report: ReadingReport, size: int
-) -> Iterator[np.ndarray]:
-    """Like `apply`, with at most `size` rows of X at a time. The cells are read as those of one table."""
-    columns = list(_read(encoding, table, options, report, {}))
-    for start in range(0, len(table), size):
-        x = np.empty((min(size, len(table) - start), len(encoding)), order="F")
-        for column in columns:
-            column.write(x, start)
-        yield x
+def names_in(table: Table, encoding: Encoding) -> list[str]:
+    """The table's own name for the column of each feature."""
+    used = columns_of(encoding)
+    own = dict(zip(used, match(table, used), strict=True))
+    return [own[feature["column"]] for feature in encoding]
 
 
-@dataclass(frozen=True)
-class _Column:
-    """A column that has been read. It is far smaller than its `features`, which are at these `positions` of X."""
-
-    features: Encoding
-    positions: list[int]
-    values: np.ndarray | prose.Weights  # numbers, days, codes of categories, or weights of words
-
-    def write(self, x: np.ndarray, start: int) -> None:
-        """Write the features of the rows from `start` on."""
-        if isinstance(self.values, prose.Weights):
-            rows, columns = self.values.rows, self.values.columns
-            inside = slice(*np.searchsorted(rows, [start, start + len(x)]))
-            x[:, self.positions] = 0
-            x[rows[inside] - start, np.array(self.positions)[columns[inside]]] = self.values.values[inside]
-            return
-        values, kind = self.values[start : start + len(x)], kind_of(self.features[0])
-        if kind == "categories":
-            for code, at in enumerate(self.positions):
-                x[:, at] = values == code
-            return
-        gaps = np.flatnonzero(np.isnan(values))
-        codes: Any = slice(None)
-        if kind == "dates":  # they repeat, and their features take time
-            values, codes = np.unique(values, return_inverse=True)
-        for one, at in zip(self.features, self.positions, strict=True):
-            x[:, at] = feature_of(values, one)[codes]
-            x[gaps, at] = one.get("missing", 0.0 if kind == "dates" else np.nan)
-
-
-def _read(
-    encoding: Encoding, table: Table, options: Options, report: ReadingReport, known: Mapping[str, numbers.Numbers]
-) -> Iterator[_Column]:
-    places = places_of(encoding)
-    for name, positions in zip(match(table, list(places)), places.values(), strict=True):
-        features = [encoding[at] for at in positions]
-        kind = kind_of(features[0])
-        if kind == "categories":
-            codes = categories_of(table, name, [one["equals"] for one in features], options, report)
-            yield _Column(features, positions, codes)
-            continue
-        if kind == "texts":
-            yield _Column(features, positions, words_of(table, name, features, report))
-            continue
-        if kind == "dates":
-            values = moments.times_of(table, name, features, options, report)
-        else:
-            values = numbers_of(table, name, features[0].get("unit", ""), options, report, known.get(name))
-        if len(gaps := np.flatnonzero(np.isnan(values))):
-            filled = ", filled with the training median" if "missing" in features[0] else ""
-            report.count(len(gaps), "missing value", filled, table.where(gaps[0], name), (table.file, name))
-        yield _Column(features, positions, values)
-
-
-def places_of(encoding: Encoding) -> dict[str, list[int]]:
-    """The positions in X of each column's features."""
-    places: dict[str, list[int]] = {}
-    for at, one in enumerate(encoding):
-        places.setdefault(one["column"], []).append(at)
-    return places
+def _groups(encoding: Encoding) -> list[tuple[str, list[int]]]:
+    """The kind and the positions of the features of each converter: those of a column, or neighbouring numbers."""
+    groups: dict[tuple[str, object], list[int]] = {}
+    for kind, run in itertools.groupby(range(len(encoding)), lambda at: kind_of(encoding[at])):
+        positions = list(run)
+        for at in positions:
+            owner = positions[0] if kind == "numbers" else encoding[at]["column"]
+            groups.setdefault((kind, owner), []).append(at)
+    return [(kind, positions) for (kind, _), positions in groups.items()]
 
 
 def kind_of(feature: Feature) -> str:
@@ -162,64 +146,3 @@ def by_position(table: Table, candidates: Sequence[Sequence[str]], report: Readi
         widths = " or ".join(map(str, sorted({len(names) for names in candidates if names})))
         raise Unreadable(f"{table.file} has no header and {counted(len(table.columns), 'column')}, not {widths}")
     return table
-
-
-def numbers_of(
-    table: Table, name: str, unit: str, options: Options, report: ReadingReport, found: numbers.Numbers | None = None
-) -> np.ndarray:
-    """A column that must have numbers, in `unit` or without one. True is 1 and false 0."""
-    found = found or numbers.read(table, name, options)
-    if found.ambiguous:
-        raise found.ambiguous
-    if found.assumed:
-        report.notice(found.assumed)
-    values, others = found.values, found.others
-    if found.unit not in ("", unit) or (unit == "%" and not found.unit and np.any(np.abs(values) > 1)):
-        where = table.where(int(np.argmax(~np.isnan(values))), name)
-        raise Unreadable(f"{where} has the unit {found.unit or 'none'}, but the training data had {unit or 'none'}")
-    if len(others):
-        texts, codes = words.read(table.columns[name].take(others))
-        truths = words.positions(texts, ("false", "true"))[codes]
-        values = values.copy()
-        values[others[truths >= 0]] = truths[truths >= 0]
-        others = others[truths < 0]
-    if len(others) and name not in map(table.find, options.numbers):
-        what = "number with the unit of the others" if found.unit else "number"
-        raise Unreadable(
-            f"{table.where(others[0], name)} is not a {what} ({counted(len(others), 'such cell')}). Correct it, or "
-            f"read such cells as missing with --param numbers={as_typed(name)}. For a training, there are also "
-            f"categories={as_typed(name)} and drop={as_typed(name)}"
-        )
-    return values
-
-
-def words_of(table: Table, name: str, features: Encoding, report: ReadingReport) -> prose.Weights:
-    """The weights of a column's words, which are the `features`."""
-    found = prose.weights(table.columns[name], [one["word"] for one in features], [one["idf"] for one in features])
-    empty = np.flatnonzero(np.bincount(found.rows, minlength=len(table)) == 0)
-    if len(empty):
-        report.count(len(empty), "text", " without a known word", table.where(empty[0], name), (table.file, name))
-    return found
-
-
-def categories_of(table: Table, name: str, known: Sequence[str], options: Options, report: ReadingReport) -> np.ndarray:
-    """The position of each cell's text in `known`, or -1."""
-    texts, codes = words.read(table.columns[name])
-    positions = words.positions(texts, known)
-    absent = words.missing_texts(options.for_column(name))
-    missing = np.array([text in absent and text not in known for text in texts], bool)
-    positions[missing] = -1
-    for what, which in (("missing value", missing), ("rare or unknown text", (positions < 0) & ~missing)):
-        if which.any():
-            rows = np.flatnonzero(which[codes])
-            report.count(len(rows), what, ", in no category", table.where(rows[0], name), (table.file, name))
-    return np.asarray(positions[codes])
-
-
-def feature_of(values: np.ndarray, described: Feature) -> np.ndarray:
-    """The values of a feature of numbers or dates."""
-    if "time" in described:
-        return times.feature(values, described)
-    if "part" in described:
-        return dates.part(values, described["part"])
-    return values

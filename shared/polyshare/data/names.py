@@ -6,6 +6,7 @@ import re
 import unicodedata
 
 _IGNORED = re.compile(r"^# |^'|'$|[\s_\ufeff\u200b]+|[.-](?=[^\W\d])")
+_PLACEHOLDER = re.compile(r"|Unnamed: \d+(\.\d+)?|__index_level_\d+__|\.\.\.1")
 
 
 def key(name: str) -> str:
@@ -13,3 +14,8 @@ def key(name: str) -> str:
     name = name or "Unnamed: 0"  # format 2 stored a saved index, # and ' as parts of names
     folded = unicodedata.normalize("NFKC", name).casefold()
     return folded if folded.isalnum() else _IGNORED.sub("", folded)
+
+
+def is_placeholder(name: str) -> bool:
+    """Whether this is empty, or a name that pandas, Arrow or R gives to a column without one."""
+    return _PLACEHOLDER.fullmatch(name) is not None

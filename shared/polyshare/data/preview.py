@@ -56,7 +56,7 @@ def _first_inputs(source: sources.Source, rules: Rules, *, partial: bool) -> dic
         target = table.find(reader.target or "") or list(table.columns)[-1]
         plain = [{"column": name} for name in table.columns if name != target and name not in table.unnamed]
         reader = replace(reader, encoding=plain, columns=list(table.columns))
-    x = encoding.apply(reader.encoding, reader.named(table), reader.options, report)
+    x = encoding.apply(reader.encoding, reader.conversion.named(table, report), reader.options, report)
     rows = [[value if math.isfinite(value) else None for value in row] for row in x[:_ROWS].tolist()]
     return {"file": source.name, "encoding": reader.encoding, "x": rows}
 

@@ -7,9 +7,10 @@ codes such as -999, and no other cell.
 from __future__ import annotations
 
 import enum
+import itertools
 import re
 import shlex
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -18,6 +19,7 @@ _ADVICE = re.compile(
     |(?:--param\ |(?<=\s))(?P<name>[a-z_]+)=(?P<value>(?:'[^']*'|"'")+|[^\s'"\\]*?(?=[.,;]?(?:[\s)]|$)))""",
     re.VERBOSE,
 )
+_LISTED_ROWS = 10  # with values far outside the training's bounds
 
 
 class Topic(enum.StrEnum):
@@ -33,6 +35,9 @@ class Topic(enum.StrEnum):
     VALIDATION = "validation"
     SCORE = "score"
     WARNING = "warning"
+
+
+_TOPICS: list[str] = list(Topic)
 
 
 class Line(NamedTuple):
@@ -65,11 +70,40 @@ class Unreadable(Refused):
     """The data can't be used. The message says where, why, and what to do."""
 
 
+class TooManyRows(Refused):
+    """The input has more rows than the caller allows."""
+
+
+@dataclass
+class FarValues:
+    """The values of a column that are far outside the bounds of the training data."""
+
+    column: str  # its name in the model
+    bounds: Sequence[float]
+    first: str  # the place of the first
+    unit: str  # "row" or "line"
+    count: int = 0
+    lines: list[int] = field(default_factory=list)  # of the first few
+
+    def add(self, count: int, lines: Iterable[int]) -> None:
+        self.count += count
+        self.lines += itertools.islice(lines, _LISTED_ROWS - len(self.lines))
+
+    def __str__(self) -> str:
+        low, high = self.bounds
+        text = f"{counted(self.count, 'value')} far outside the training's range of {low:.15g} to {high:.15g}"
+        if self.count > 1:
+            more = f" and {self.count - len(self.lines):,} more" if self.count > len(self.lines) else ""
+            text += f", in {self.unit}s {', '.join(map(str, self.lines))}{more}"
+        return f"{text}; first in {self.first}"
+
+
 @dataclass
 class ReadingReport:
     """Lines for the user about how data were read, each with a topic."""
 
     lines: dict[Line, None] = field(default_factory=dict)
+    far_values: dict[tuple[str, str], FarValues] = field(default_factory=dict)  # by file and column
 
     def add(self, topic: Topic, text: str) -> None:
         self.lines[Line(topic, " ".join(_encodable(text).split()))] = None
@@ -85,33 +119,38 @@ class ReadingReport:
         self.notice(f"{counted(count, noun)}{detail}; first in {place}")
 
     def texts(self, topic: Topic) -> list[str]:
-        return [line.text for line in self.lines if line.topic == topic]
+        return [line.text for line in self._all_lines() if line.topic == topic]
 
     def text(self, most: int = 15) -> list[str]:
         """Lines `topic: text`, at most `most` per topic. Warnings come last."""
+        by_topic: dict[str, list[str]] = {}
+        for topic, text in self._all_lines():
+            by_topic.setdefault(topic, []).append(text)
         found = []
-        for topic in Topic:
-            texts = self.texts(topic)
-            found += [Line(topic, text) for text in texts[:most]]
+        for topic in sorted(by_topic, key=_TOPICS.index):
+            texts = by_topic[topic]
+            found += [f"{topic}: {text}" for text in texts[:most]]
             if len(texts) > most:
-                found.append(Line(topic, f"and {len(texts) - most:,} more"))
-        return [str(line) for line in found]
+                found.append(f"{topic}: and {len(texts) - most:,} more")
+        return found
+
+    def _all_lines(self) -> list[Line]:
+        """Far values come first, so that many other notices don't hide them."""
+        return [*(Line(Topic.NOTICE, _encodable(str(far))) for far in self.far_values.values()), *self.lines]
 
 
 @dataclass
 class Totals(ReadingReport):
     """A report about rows that are read in batches, and only once. It adds up their counts."""
 
-    _counts: dict[object, tuple[int, str]] = field(default_factory=dict)  # with the first place
+    _counts: dict[object, tuple[int, str, Line]] = field(default_factory=dict)  # with the first place, and the notice
 
     def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
-        earlier, first = self._counts.get((noun, about), (0, place))
-        self._counts[noun, about] = earlier + count, first
-        before = ReadingReport()
-        before.count(earlier, noun, detail, first, about)
-        for line in before.lines:
-            self.lines.pop(line, None)
-        super().count(earlier + count, noun, detail, first, about)
+        if earlier := self._counts.get((noun, about)):
+            count, place = count + earlier[0], earlier[1]
+            self.lines.pop(earlier[2], None)
+        super().count(count, noun, detail, place, about)
+        self._counts[noun, about] = count, place, next(reversed(self.lines))
 
 
 def listed(items: Iterable[object], most: int = 8) -> str:

@@ -58,6 +58,7 @@ class Rules(TypedDict, total=False):
     example: bool  # whether the user chose the translation's data, instead of the model's own dataset
     ranges: dict[str, list[Any] | None]  # by input, the range of its values, or one range for each column
     valid_values: dict[str, list[Any]]  # by input, a value that it takes, or one value for each column
+    categories: dict[str, list[list[str]]]  # by input of texts, some categories of each column
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
     processing: ProcessingRules | None

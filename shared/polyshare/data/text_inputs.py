@@ -12,33 +12,47 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 import numpy as np
 
-from polyshare.data.cells import moments, words
+from polyshare.data.cells import categories, moments, words
+from polyshare.data.converters import Reading
+from polyshare.data.object_rows import texts_of
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
-from polyshare.data.table import Table, distinct
+from polyshare.data.table import Table
 
 Rule = Mapping[str, Any]
 _TIME_OF_DAY = re.compile(r"\d:\d\d")
 
 
-def read(table: Table, name: str, rule: Rule, options: Options, report: ReadingReport) -> np.ndarray:
-    """The texts of a column, as an array of objects. Raises Unreadable."""
-    options = options.for_column(name)
+def read(reading: Reading, name: str, rule: Rule, known: Collection[str], options: Options) -> np.ndarray:
+    """The texts of a column, as an array of objects. `known` are some of its categories. Raises Unreadable."""
+    rows, options = reading.rows, options.for_column(name)
     if rule.get("dates"):
-        return _dates(table, name, options, report)
-    values, codes = distinct(table.columns[name])
-    spellings = rule.get("spellings", {}) if table.empty_texts is None else {}
+        return _dates(reading.table(name), name, options, reading.report)
+    texts, codes = texts_of(rows, name)
+    has_types = not isinstance(rows, Table) or rows.empty_texts is not None
+    spellings = {} if has_types else rule.get("spellings", {})
     if rule:
         spellings = {**spellings, **dict.fromkeys(options.missing or (), "")}
-    found: np.ndarray = np.array([spellings.get(text, text) for text in values.to_pylist()], dtype=object)[codes]
+    texts = _in_trained_types([spellings.get(text, text) for text in texts], known)
+    found: np.ndarray = np.array(texts, dtype=object)[codes]
     if rule.get("empty"):
-        found[table.has_empty_text(name)] = rule["empty"]
+        found[rows.has_empty_text(name)] = rule["empty"]
     return found
+
+
+def _in_trained_types(texts: list[str], known: Collection[str]) -> list[str]:
+    """The texts, with the category 007 for a cell such as 7.0."""
+    if not known or all(text in known for text in texts):
+        return texts
+    names = list(known)
+    positions = map(categories.Categories(names).position_of_value, texts)
+    pairs = zip(texts, positions, strict=True)
+    return [text if text in known or at == categories.UNKNOWN else names[at] for text, at in pairs]
 
 
 def _dates(table: Table, name: str, options: Options, report: ReadingReport) -> np.ndarray:

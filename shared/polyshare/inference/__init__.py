@@ -11,7 +11,7 @@ import os
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from polyshare.data.report import Refused
+    from polyshare.data.report import Refused, TooManyRows
     from polyshare.inference.answers import Answers
     from polyshare.inference.predictor import Predictor
     from polyshare.inference.tensors import Tensor
@@ -19,12 +19,13 @@ if TYPE_CHECKING:
 # ONNX Runtime reads this when it is imported. Otherwise, it stores a device identifier and reports usage to its maker.
 os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
 
-__all__ = ["Answers", "Predictor", "Refused", "Tensor"]
+__all__ = ["Answers", "Predictor", "Refused", "Tensor", "TooManyRows"]
 _MODULES = {
     "Answers": "polyshare.inference.answers",
     "Predictor": "polyshare.inference.predictor",
     "Refused": "polyshare.data.report",
     "Tensor": "polyshare.inference.tensors",
+    "TooManyRows": "polyshare.data.report",
 }
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,8 +22,9 @@ class Answers:
     outputs: dict[str, np.ndarray]
     notices: list[str] = field(default_factory=list)
     classes: Sequence[Any] = ()
-    index: Any = field(default=None, repr=False)  # of the input, if that was a frame of pandas
+    index: Any = field(default=None, repr=False)  # the caller's labels of the rows, such as the index of a frame
     targets: Sequence[str] = ()  # of a model that predicts several
+    far_values: Mapping[str, int] = field(default_factory=dict)  # by column: far outside the training's bounds
 
     def __len__(self) -> int:
         """The number of rows. Outputs that don't have the same rows count as one."""
@@ -51,7 +52,7 @@ class Answers:
         width = sum(math.prod(array.shape[1:]) for array in self.outputs.values())
         if not self.has_rows or width > MAX_COLUMNS:
             shapes = ", ".join(f"{name} {list(array.shape)}" for name, array in self.outputs.items())
-            raise Refused(f"the outputs don't fit in a table ({shapes}): use the arrays, as with --output FILE.npz")
+            raise Refused(f"the outputs don't fit in a table ({shapes}): use the arrays, or save them as .npz")
         found: dict[str, np.ndarray] = {}
         for name in self._names():
             for header, column in self._flat(name):
@@ -59,11 +60,10 @@ class Answers:
         return found
 
     def to_pandas(self) -> Any:
-        """`columns` as a frame. It has the index of the input, if that was a frame too."""
+        """`columns` as a frame. It has the row labels of the input, if that had some."""
         import pandas  # late: it is optional
 
-        has_index = self.index is not None and len(self.index) == len(self)
-        return pandas.DataFrame(self.columns(), index=self.index if has_index else None)
+        return pandas.DataFrame(self.columns(), index=self.index)
 
     def _names(self) -> list[str]:
         return sorted(self.outputs, key=lambda name: name != "label")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -10,8 +11,10 @@ from typing import Any
 import numpy as np
 
 from polyshare.data.conventions import Conventions
+from polyshare.data.conversion import Conversion, Values
 from polyshare.data.files.sources import Source
-from polyshare.data.inputs import Reader, Values, first_nan
+from polyshare.data.inputs import Reader, first_nan, takes_images
+from polyshare.data.object_rows import Rows
 from polyshare.data.report import ReadingReport, Refused
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
@@ -21,6 +24,7 @@ from polyshare.inference.session import RunFailed, Session
 from polyshare.inference.tensors import Tensor, describe, first_misfit, fitted
 
 BATCH_CELLS = 2**19  # input values of one run: more would need memory, and be no faster
+_CONVERSIONS = 8  # that are kept, each for other parameters
 _FILES = 32  # in one batch, if each is one row, as images are
 
 Part = tuple[str, Values]  # the values in a file, and its name
@@ -44,27 +48,40 @@ class Network:
         # In int8 the rows of a batch share their scale, so each would change the others' answers.
         is_int8 = rules.get("reduced") == "int8" and self._can_split
         self._runs_single_rows = is_int8 or all(one.shape[:1] == (1,) for one in tensors)
+        self._conversion = functools.lru_cache(_CONVERSIONS)(self._new_conversion)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
-        ranges = self._rules.get("ranges") or {}
+        ranges, categories = self._rules.get("ranges") or {}, self._rules.get("categories") or {}
         described = [
-            {**one._asdict(), "shape": list(one.shape), "range": ranges.get(one.name)} for one in self.inputs.values()
+            {**wanted._asdict(), "shape": list(wanted.shape), "range": ranges.get(name), "known": categories.get(name)}
+            for name, wanted in self.inputs.items()
         ]
         reader = Reader.of({**self._rules, "inputs": described}, report, parameters)
         return replace(reader, options=replace(reader.options, originals=originals))
 
-    def of_table(self, table: Table, reader: Reader) -> Iterator[Batch]:
-        table = replace(table, conventions=table.conventions or Conventions())
-        parts = reader.batches(table, BATCH_CELLS) if self._can_split else [reader.of_table(table)]
-        for number, values in enumerate(parts):
+    def conversion(self, parameters: Mapping[str, str]) -> Conversion:
+        """The conversion of rows, which is prepared only once for the same parameters."""
+        return self._conversion(tuple(parameters.items()))
+
+    def of_rows(self, rows: Rows, conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
+        if isinstance(rows, Table):
+            rows = replace(rows, conventions=rows.conventions or Conventions())
+        for number, values in enumerate(conversion.batches(rows, report, BATCH_CELLS if self._can_split else None)):
             if number:
-                self._note_batches(reader.report)
-            yield self.answer([(table.file, values)])
+                self._note_batches(report)
+            yield self.answer([(rows.file, values)])
+
+    def of_arrays(
+        self, file: str, arrays: dict[str, np.ndarray], conversion: Conversion, report: ReadingReport
+    ) -> Batch:
+        return self.answer([(file, self._checked(file, Values(arrays), conversion, report))])
 
     def of_files(self, given: Sequence[Given], reader: Reader) -> Iterator[Batch]:
         for one in given:
             if one.input and one.input not in self.inputs:
                 raise Refused(f"the model has no input {one.input!r}: {self._usage()}")
+        if not given:
+            raise Refused(f"nothing is given for the model's inputs: {self._usage()}")
         readers = [replace(reader, inputs=[i for i in reader.inputs if one.input in ("", i["name"])]) for one in given]
         files = [one.with_data(own) for one, own in zip(given, readers, strict=True)]
         if len(given) == 1 and len(readers[0].inputs) == len(self.inputs):
@@ -81,7 +98,7 @@ class Network:
                     raise Refused(f"input {name!r} is given twice")
                 feed[name] = self._fitted(values, name)
         if missing := [name for name in self.inputs if name not in feed]:
-            raise Refused(f"nothing is given for input {', '.join(missing)}: {self._usage()}")
+            raise Refused(f"nothing is given for input {', '.join(missing)}: {describe(self.inputs.values())}")
         if self._rules.get("refuses_nan") and (row := first_nan(feed.values())) is not None:
             raise Refused(f"{_gap(parts, feed, row)} has no value, and this model needs one")
         begun = time.perf_counter()
@@ -92,7 +109,7 @@ class Network:
             place = table.where(row) if table is not None and row < len(table) else f"row {row + 1}"
             cause = f": {gap} is missing or infinite" if (gap := _gap(parts, feed, row)) else ""
             raise RunFailed(f"the model answers {place} with NaN{cause}")
-        return Batch(outputs, seconds, table=table)
+        return Batch(outputs, seconds, table=table if isinstance(table, Table) else None)
 
     def run(self, feed: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
         """The outputs for arrays that have the types and shapes of the inputs."""
@@ -106,6 +123,27 @@ class Network:
         if len(found) == 1 and self._adds_label([one.shape for one in outputs.values()]):
             outputs["label"] = self._classes[found[0].argmax(1)]
         return outputs
+
+    def _new_conversion(self, parameters: tuple[tuple[str, str], ...]) -> Conversion:
+        return self.reader(ReadingReport(), dict(parameters)).conversion
+
+    def _checked(self, file: str, values: Values, conversion: Conversion, report: ReadingReport) -> Values:
+        """Arrays of the caller, after those of the model's rules that apply to arrays too."""
+        if values.table is not None or len(self.inputs) > 1 or values.arrays.keys() != self.inputs.keys():
+            return values
+        ((name, array),) = values.arrays.items()
+        if self._takes_scaled_pixels(name, conversion) and array.dtype == np.uint8 and np.any(array > 1):
+            raise Refused(f"{file} has bytes, but the model takes pixels of at most 1: scale them, or pass images")
+        if not conversion.encoding or array.dtype.kind not in "fiub":
+            return values
+        x = array if array.ndim == 2 else self._fitted(values, name)
+        if x.shape[1:] != (len(conversion.encoding),):
+            return values
+        return Values({name: conversion.completed(x, file, report)})
+
+    def _takes_scaled_pixels(self, name: str, conversion: Conversion) -> bool:
+        stated = (self._rules.get("ranges") or {}).get(name)
+        return takes_images(conversion.inputs) and bool(stated) and np.array(stated, float).max() <= 1
 
     def _adds_label(self, shapes: Sequence[tuple[int | None, ...]]) -> bool:
         """Whether the only output has a score for each class."""
@@ -128,6 +166,8 @@ class Network:
         samples: list[Part] = []
         for source in files:
             values = reader.arrays(source)
+            if values is not None:
+                values = self._checked(source.name, values, reader.conversion, reader.report)
             if values is not None and self._is_sample(values):
                 samples.append((source.name, values))
                 if len(samples) == size:
@@ -146,7 +186,7 @@ class Network:
         for number, table in enumerate(tables):
             if number:
                 self._note_batches(reader.report)
-            yield from self.of_table(table, reader)
+            yield from self.of_rows(table, reader.conversion, reader.report)
 
     def _is_sample(self, values: Values) -> bool:
         """Whether the arrays have one row."""

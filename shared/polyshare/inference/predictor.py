@@ -1,31 +1,37 @@
-"""The predictor: it finds out what kind of data it has got, and passes them to the part that reads that kind."""
+"""The predictor: it passes a typed input to the part that answers that kind, and collects the answers."""
 
 from __future__ import annotations
 
 import itertools
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Self
 
 import numpy as np
 
-from polyshare.data import encoding
-from polyshare.data.inputs import Reader, Values, first_nan, takes_images
+from polyshare.data import encoding, layout
+from polyshare.data.conversion import Conversion
+from polyshare.data.files import charsets, formats, records
+from polyshare.data.files.sources import Source, naming
+from polyshare.data.inputs import Reader, takes_images
+from polyshare.data.object_rows import ObjectRows
 from polyshare.data.report import ReadingReport, Refused, Totals
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
-from polyshare.inference import objects
 from polyshare.inference.answers import Answers, Batch, joined
-from polyshare.inference.fast_path import FastPath
 from polyshare.inference.files import Given
+from polyshare.inference.intake import named
+from polyshare.inference.intake.call import TABLE, Call, Signature, Taken, Tensors
 from polyshare.inference.network import Network
-from polyshare.inference.pretrained import media
+from polyshare.inference.pretrained import media, text_tables
 from polyshare.inference.pretrained.model import Pretrained
 from polyshare.inference.session import CPU, ProviderChoice, Session
-from polyshare.inference.tensors import Tensor, describe, fitted
+from polyshare.inference.tensors import Tensor, fitted
 
+_TABLE_FILE = re.compile(r"\S+\.(csv|tsv|txt|jsonl?|parquet|xlsx|gz|zip)", re.IGNORECASE)
 _TRIAL_SIZE, _TRIAL_PIXELS = 8, 224  # for an axis of any size
 
 
@@ -40,6 +46,7 @@ class Predictor:
     outputs: tuple[Tensor, ...]  # with those that the predictor adds, such as `label`
     columns: dict[str, str]  # the raw columns that it takes: "numbers", "dates", "categories" or "texts"
     takes: str  # "rows", "tensors", "texts", "images" or "sounds"
+    has_preprocessor: bool  # as pretrained models have
     classes: list[Any]
     targets: list[str]  # the names of its answers, if it predicts several targets
 
@@ -62,26 +69,31 @@ class Predictor:
         predictor._set_up(session, rules)
         return predictor
 
-    def predict(self, data: Any, parameters: Mapping[str, str] = {}) -> Answers:
-        """Answer a frame, a row, a list of rows, a dict of columns or arrays, an array, a path, texts or images.
+    def predict(
+        self, data: object, parameters: Mapping[str, str] = {}, *, paths: bool = False, most_rows: int | None = None
+    ) -> Answers:
+        """Answer rows, arrays, texts, images or sounds in any container, or a `Path` (docs/reference/predictions.md).
 
-        A `str` is a text and never a path. `parameters` say how to read the data (docs/data.md).
+        `parameters` say how to read the data. A `str` is a text, unless `paths` is true and the model takes no texts.
+        More than `most_rows` rows raise TooManyRows before any is predicted.
         """
-        if len(self.columns) == 1 and isinstance(data, str):
-            data = dict.fromkeys(self.columns, data)
-        if self.columns and not parameters and (converted := self._fast_path.convert(data)):
-            feed, notices = converted
-            outputs = self._network.run(feed)
-            if first_nan(outputs.values()) is None:
-                return Answers(outputs, notices + self._constant_notices, self.classes, targets=self.targets)
+        if paths and isinstance(data, str):
+            data = self._text_or_path(data)
         report = Totals()
-        answers = self._collect(self._batches(data, report, parameters), report)
-        return replace(answers, index=data.index) if objects.is_pandas(data) else answers
+        call = Call(self._signature, self._conversion(parameters), report, most_rows)
+        taken = named.take(call, data)
+        return self._collect(self._batches(taken, call, parameters), report, taken.labels)
 
-    def predict_file(self, name: str, content: bytes, parameters: Mapping[str, str] = {}) -> Answers:
+    def predict_file(
+        self, name: str, content: bytes, parameters: Mapping[str, str] = {}, *, most_rows: int | None = None
+    ) -> Answers:
         """Answer a file in memory. The suffix of its name, such as body.csv, says its format."""
-        report = Totals()
-        return self._collect(self.stream([Given.in_memory(name, content)], report, parameters), report)
+        report, given = Totals(), Given.in_memory(name, content)
+        if most_rows is not None and max(content.count(b"\n"), content.count(b"\r")) >= most_rows:
+            call = Call(self._signature, self._conversion(parameters), report, most_rows)
+            for count in itertools.accumulate(self._counts(given, parameters)):
+                call.check_count(count)
+        return self._collect(self.stream([given], report, parameters, most_rows=most_rows), report)
 
     def stream(
         self,
@@ -91,22 +103,31 @@ class Predictor:
         *,
         by_token: bool = False,
         originals: bool = False,
+        most_rows: int | None = None,
     ) -> Iterator[Batch]:
         """Answer files batch by batch.
 
         `by_token` keeps a pretrained model's outputs for each token, and `originals` the input's own types.
+        `most_rows` limits a file that contains one object.
         """
-        if self._pretrained is None or self._pretrained.are_tensors(given):
-            return self._network.of_files(given, self._network.reader(report, parameters, originals=originals))
-        files = [file for one in given for file in one.files]
-        samples = media.stream(files, self._pretrained.preprocessor, report, parameters, originals=originals)
-        return self._pretrained.answer(samples, report, by_token=by_token)
+        files = [file for each in given for file in each.files]
+        if len(files) == 1 and not given[0].input:
+            call = Call(self._signature, self._conversion(parameters), report, most_rows, files[0].name)
+            if (data := _object_in(files[0], call)) is not None:
+                taken = named.take(call, data)
+                if isinstance(taken.value, ObjectRows):  # a table has the lines and cells that `run` writes
+                    taken = Taken(taken.value.whole_table(report, originals=originals))
+                return self._batches(taken, call, parameters, by_token=by_token)
+        return self._of_files(given, report, parameters, by_token=by_token, originals=originals)
 
-    def stream_table(self, table: Table, report: ReadingReport, parameters: Mapping[str, str]) -> Iterator[Batch]:
+    def stream_table(
+        self, table: Table, report: ReadingReport, parameters: Mapping[str, str], *, by_token: bool = False
+    ) -> Iterator[Batch]:
         """Answer a table that has been read, batch by batch."""
         if self._pretrained is None:
-            return self._network.of_table(table, self._network.reader(report, parameters))
-        return self._pretrained.answer(media.of_table(table, self._pretrained.preprocessor, report, parameters), report)
+            return self._network.of_rows(table, self._conversion(parameters), report)
+        samples = media.of_table(table, self._pretrained.preprocessor, report, parameters)
+        return self._pretrained.answer(samples, report, by_token=by_token)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str]) -> Reader:
         """The reader of files for this model, with the options of its training."""
@@ -129,126 +150,89 @@ class Predictor:
         self._network = Network(session, rules)
         processing = rules.get("processing")
         self._pretrained = Pretrained(session, rules, processing) if processing else None
+        self.has_preprocessor = self._pretrained is not None
         self._constant_notices = []
         if dtype := rules.get("reduced"):
             self._constant_notices.append(
                 f"notice: this is a smaller model in {dtype}; its certificate states the loss"
             )
-        reader = self._network.reader(ReadingReport(), {})
-        self._fast_path = FastPath(reader, session.inputs)
         self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
         self.targets = list(rules.get("targets") or [])
-        if self._pretrained is not None:
+        if self._pretrained is not None and processing:
             self.outputs, self.columns, self.takes = self._pretrained.outputs, {}, f"{self._pretrained.takes[0]}s"
+            names = text_tables.USUAL_NAMES
+            self._signature = Signature(self.takes, self.inputs, names, self._pretrained.takes, processing["task"])
             return
-        self.outputs, self.columns = self._network.outputs, _columns(reader, session.inputs)
+        conversion = self._network.conversion({})
+        self.outputs, self.columns = self._network.outputs, _columns(conversion, session.inputs)
         self.takes = "rows" if self.columns else "tensors"
-        if takes_images(reader.inputs):
+        if takes_images(conversion.inputs):
             self.takes = "images"
+        self._signature = Signature(self.takes, self.inputs, list(self.columns))
 
-    def _collect(self, batches: Iterator[Batch], report: ReadingReport) -> Answers:
+    def _conversion(self, parameters: Mapping[str, str]) -> Conversion:
+        if self._pretrained is not None:
+            parameters = {name: value for name, value in parameters.items() if name != "text"}
+        return self._network.conversion(parameters)
+
+    def _text_or_path(self, text: str) -> str | Path:
+        if self.takes != "texts":
+            return Path(text)
+        is_folder = os.path.isdir(text) and "/" in text and any(map(str.isalnum, text))
+        if _TABLE_FILE.fullmatch(text) or os.path.isfile(text) or is_folder:
+            raise Refused(
+                f"{text!r} can be a text or a file: pass Path({text!r}) for the file, or [{text!r}] for the text"
+            )
+        return text
+
+    def _batches(
+        self, taken: Taken, call: Call, parameters: Mapping[str, str], *, by_token: bool = False
+    ) -> Iterator[Batch]:
+        value, report = taken.value, call.report
+        if isinstance(value, ObjectRows):
+            if self._pretrained is None:
+                return self._network.of_rows(value, call.conversion, report)
+            value = value.whole_table(report)
+        if isinstance(value, Tensors):
+            file = "the array" if call.file == TABLE else call.file
+            return iter([self._network.of_arrays(file, value.arrays, call.conversion, report)])
+        if isinstance(value, Given):
+            return self.stream([value], report, parameters, by_token=by_token)
+        return self.stream_table(value, report, parameters, by_token=by_token)
+
+    def _of_files(
+        self,
+        given: Sequence[Given],
+        report: ReadingReport,
+        parameters: Mapping[str, str],
+        *,
+        by_token: bool,
+        originals: bool,
+    ) -> Iterator[Batch]:
+        if self._pretrained is None or self._pretrained.are_tensors(given):
+            return self._network.of_files(given, self._network.reader(report, parameters, originals=originals))
+        files = [file for each in given for file in each.files]
+        samples = media.stream(files, self._pretrained.preprocessor, report, parameters, originals=originals)
+        return self._pretrained.answer(samples, report, by_token=by_token)
+
+    def _counts(self, given: Given, parameters: Mapping[str, str]) -> Iterable[int]:
+        """The numbers of rows in the parts of a file, which is only read."""
+        if self._pretrained is not None:
+            return (1 for _ in media.stream(given.files, self._pretrained.preprocessor, ReadingReport(), parameters))
+        reader = self._network.reader(ReadingReport(), parameters)
+        tables = (file for file in given.files if file.suffix not in (*layout.IMAGES, *layout.ARRAYS, ".json"))
+        return (len(part) for file in tables for part in reader.tables(file))
+
+    def _collect(self, batches: Iterator[Batch], report: ReadingReport, labels: Sequence[Any] | None = None) -> Answers:
         try:
             outputs = joined([batch.outputs for batch in batches])
         except MemoryError as error:
             raise Refused("the input needs more memory than there is: pass fewer rows at a time") from error
-        return Answers(outputs, self.notices(report), self.classes, targets=self.targets)
-
-    def _batches(self, data: Any, report: ReadingReport, parameters: Mapping[str, str]) -> Iterator[Batch]:
-        """Answer a path, a frame, a dict or a sequence. Any other object is a sequence of one item."""
-        if isinstance(data, os.PathLike):
-            return self.stream([Given.at(Path(data))], report, parameters)
-        if (table := objects.frame(data, report)) is not None:
-            return self.stream_table(table, report, parameters)
-        if self._is_row_of_frame(data):
-            return self._of_fields(data.to_dict(), report, parameters)
-        if isinstance(data, Mapping):
-            return self._of_fields(data, report, parameters)
-        is_single_item = objects.is_image(data) or not objects.is_sequence(data)
-        return self._of_items([data] if is_single_item else data, report, parameters)
-
-    def _is_row_of_frame(self, data: Any) -> bool:
-        """Whether this is a series of pandas whose index has all the columns of the model."""
-        if not self.columns or not objects.is_pandas(data, "Series"):
-            return False
-        return all(name in data.index for name in self.columns)
-
-    def _of_items(
-        self, items: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
-    ) -> Iterator[Batch]:
-        """Answer a list, an array or a series. Its first item decides what all items are."""
-        if not len(items):
-            raise Refused(f"{objects.TABLE} has no rows")
-        first = next(iter(items))
-        if isinstance(first, Mapping):
-            return self._of_fields(list(items), report, parameters)
-        if _is_media(first):
-            return self._of_media(items, report, parameters)
-        if self._pretrained is not None and _starts_with_text(first):
-            return self._of_texts(items, report, parameters)
-        if (array := self._only_input(items)) is not None:
-            return self._of_arrays({self.inputs[0].name: array})
-        return self._of_cells(items, report, parameters)
-
-    def _of_fields(
-        self, data: Mapping[object, object] | list[object], report: ReadingReport, parameters: Mapping[str, str]
-    ) -> Iterator[Batch]:
-        """Answer a dict, or a list of them."""
-        if (arrays := objects.arrays(data, self.inputs, self.columns)) is not None:
-            return self._of_arrays(arrays)
-        return self.stream_table(objects.table(data, report), report, parameters)
-
-    def _of_arrays(self, arrays: dict[str, np.ndarray]) -> Iterator[Batch]:
-        yield self._network.answer([("the array", Values(arrays))])
-
-    def _of_media(
-        self, samples: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
-    ) -> Iterator[Batch]:
-        takes = self._pretrained.takes if self._pretrained else [self.takes.removesuffix("s")]
-        if "image" not in takes and "sound" not in takes:
-            raise Refused(f"the model takes {self.takes}, not images or bytes")
-        files = objects.media(samples, ".png" if "image" in takes else ".wav")
-        return self.stream([Given("the samples", files)], report, parameters)
-
-    def _of_texts(
-        self, items: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
-    ) -> Iterator[Batch]:
-        """Answer texts, or pairs of texts, with a pretrained model."""
-        rows = [[text] for text in items] if _is_flat(items) else list(items)
-        table = objects.headerless(rows, report)
-        return self.stream_table(table, report, {"text": ",".join(table.columns), **parameters})
-
-    def _of_cells(
-        self, items: Collection[object], report: ReadingReport, parameters: Mapping[str, str]
-    ) -> Iterator[Batch]:
-        """Answer cells without names: several rows, the model's only column, or one row."""
-        if not self.columns:
-            raise Refused(f"pass a dict with an array for each input of the model: {describe(self.inputs)}")
-        if not _is_flat(items):
-            table = objects.headerless(items, report)
-        elif len(self.columns) == 1:
-            table = objects.table(dict.fromkeys(self.columns, items), report)
-        else:
-            table = objects.headerless([items], report)
-        return self.stream_table(table, report, parameters)
-
-    def _only_input(self, items: Collection[object]) -> np.ndarray | None:
-        """The items as the tensor of the only input; None if they can only be the cells of raw rows."""
-        if len(self.inputs) != 1:
-            return None
-        only = self.inputs[0]
-        if not self.columns:
-            return objects.array(items, only)
-        if only.dtype == "string":  # each text is a cell, and has its rules
-            return None
-        try:
-            array = objects.array(items, only)
-        except Refused:
-            return None
-        is_numeric = array.dtype.kind in "fiub"
-        if not is_numeric or array.shape[-1] != only.width:
-            return None
-        has_gaps = len(self.columns) == only.width and first_nan([array]) is not None
-        return None if has_gaps else array  # the rules say how gaps are filled
+        far_values: dict[str, int] = {}
+        for far in report.far_values.values():
+            far_values[far.column] = far_values.get(far.column, 0) + far.count
+        answers = Answers(outputs, self.notices(report), self.classes, targets=self.targets, far_values=far_values)
+        return replace(answers, index=labels) if labels is not None and len(labels) == len(answers) else answers
 
     def _made_up(self, wanted: Tensor) -> np.ndarray:
         """A row of values that the certificate states, or else of zeros or empty texts."""
@@ -264,31 +248,26 @@ class Predictor:
         return fitted(array, wanted)
 
 
-def _is_media(item: object) -> bool:
-    """Whether this is an image of Pillow, or the bytes of a file. numpy's `bytes_` is a text."""
-    return objects.is_image(item) or type(item) in (bytes, bytearray)
+def _object_in(file: Source, call: Call) -> object:
+    """The array or the JSON document in a file, which means the same as that object; None for other files."""
+    if file.suffix == ".npy":
+        return formats.arrays(file)["X"]
+    if file.suffix != ".json":
+        return None
+    text = charsets.utf8(file.name, file.read(), call.conversion.options.charset, call.report, partial=False)
+    with naming(file.name):
+        return None if not len(text) or records.has_lines(text) else records.parse(file.name, bytes(text))
 
 
-def _starts_with_text(item: Any) -> bool:
-    """Whether this is a text, or a row whose first cell is a text."""
-    cell = next(iter(item), None) if objects.is_sequence(item) else item
-    return isinstance(cell, str)
-
-
-def _is_flat(items: Collection[object]) -> bool:
-    """Whether the items are single values, and not rows."""
-    return not objects.is_sequence(next(iter(items)))
-
-
-def _columns(reader: Reader, inputs: Sequence[Tensor]) -> dict[str, str]:
+def _columns(conversion: Conversion, inputs: Sequence[Tensor]) -> dict[str, str]:
     """The kind of each column that the model knows by name."""
-    if reader.encoding:
-        return {one["column"]: encoding.kind_of(one) for one in reader.encoding}
-    if reader.text_columns():
-        return {rule["column"]: _kind(rule) for rule in reader.texts[inputs[0].name] if "column" in rule}
+    if conversion.encoding:
+        return {one["column"]: encoding.kind_of(one) for one in conversion.encoding}
+    if conversion.text_columns():
+        return {rule["column"]: _kind(rule) for rule in conversion.texts[inputs[0].name] if "column" in rule}
     if any(one.width != 1 or not one.shape for one in inputs):
         return {}
-    rules = {one.name: (reader.texts.get(one.name) or [{}])[0] for one in inputs if one.dtype == "string"}
+    rules = {one.name: (conversion.texts.get(one.name) or [{}])[0] for one in inputs if one.dtype == "string"}
     return {one.name: _kind(rules[one.name]) if one.name in rules else "numbers" for one in inputs}
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -47,16 +47,23 @@ def describe(inputs: Iterable[Tensor]) -> str:
 
 
 def fitted(array: np.ndarray, wanted: Tensor) -> np.ndarray:
-    """Convert an array to an input's type, and to its rank if the sizes are unambiguous. Raises Refused."""
+    """Convert an array to an input's type and rank, without mixing its axes. Raises Refused."""
     if not wanted.is_array:
         raise Refused(f"input {wanted.name!r} is a {wanted.dtype}: only tensors are supported")
     array = _cast(array, wanted)
-    if array.ndim == len(wanted.shape) or (width := wanted.width) is None:
+    if array.ndim == len(wanted.shape) or wanted.width is None:
         return array
     inner = [size or 0 for size in wanted.shape[1:]]
-    if width and (array.size == width or (array.ndim and array.size == len(array) * width)):
+    if _is_row(array.shape, inner) or (array.ndim and _is_row(array.shape[1:], inner)):
         return array.reshape(-1, *inner)
     raise Refused(f"input {wanted.name!r} takes rows of {inner}; an array of {list(array.shape)} was given")
+
+
+def _is_row(shape: Sequence[int], wanted: Sequence[int]) -> bool:
+    """Whether two shapes differ only in axes of size one, or one of them is the flat form of the other."""
+    axes, wanted_axes = ([size for size in sizes if size != 1] for sizes in (shape, wanted))
+    is_flat = len(axes) < 2 or len(wanted_axes) < 2
+    return math.prod(axes) == math.prod(wanted_axes) > 0 and (is_flat or axes == wanted_axes)
 
 
 def first_misfit(array: np.ndarray, dtype: str) -> int | None:
@@ -69,6 +76,8 @@ def first_misfit(array: np.ndarray, dtype: str) -> int | None:
 
 
 def _cast(array: np.ndarray, wanted: Tensor) -> np.ndarray:
+    if array.dtype.kind == "f" and wanted.dtype == "float64":  # nothing can be lost
+        return np.asarray(array, np.float64, order="C")
     if array.dtype.kind not in ("OUS" if wanted.dtype == "string" else "fiub"):
         raise Refused(f"input {wanted.name!r} takes {wanted.dtype}, not {array.dtype}")
     if wanted.dtype == "string":

@@ -250,6 +250,9 @@ class Certificate(msgspec.Struct, frozen=True):
             "example": self.inputs.example,
             "ranges": {tensor.name: tensor.hints.get("range") for tensor in self.inputs.signature},
             "valid_values": {tensor.name: _valid_values(tensor.hints) for tensor in self.inputs.signature},
+            "categories": {
+                tensor.name: _categories(tensor.hints) for tensor in self.inputs.signature if tensor.dtype == "string"
+            },
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
             "classes": self._typed_classes(),
             "processing": msgspec.to_builtins(self.processing),
@@ -310,3 +313,9 @@ def _valid_values(hints: dict[str, Any]) -> list[Any]:
         if hints.get(name) and isinstance(hints[name][0], list):
             return [values[0] if values else None for values in hints[name]]
     return next((hints[name][:1] for name in ("categories", "range", "between") if hints.get(name)), [])
+
+
+def _categories(hints: dict[str, Any]) -> list[list[str]]:
+    """The categories that the hints state for each column of an input, or for all of its columns."""
+    columns = hints.get("columns") or [hints.get("categories")]
+    return [[text for text in column or () if isinstance(text, str)] for column in columns]

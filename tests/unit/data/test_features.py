@@ -10,7 +10,7 @@ from polyshare.data.files.sources import Source
 from polyshare.data.inputs import Reader
 from polyshare.data.report import ReadingReport, Unreadable
 from tests.support.measurements import csv, meter, notes, ordinary
-from tests.support.parcels import read, write
+from tests.support.parcels import read, text, write
 
 
 def as_in_run(folder, trained, data):
@@ -154,3 +154,10 @@ def test_word_with_a_colon_is_missing_in_every_column(tmp_path):
     _, report = read(tmp_path, csv(ordinary().assign(a=[1.5, 2.5, "Err:502"] * 100)), missing="Err:502")
     assert "100 missing values" in report
     assert "warning" not in report
+
+
+@pytest.mark.parametrize(("other", "filling"), [("beta", 1.0), ("", None)])
+def test_category_that_pandas_loses_stands_for_gaps_unless_the_training_has_some(other, filling, tmp_path):
+    rows = [[drug, at % 7, at % 2] for at, drug in enumerate(["None", "alpha", other] * 20)]
+    encoding = read(tmp_path, text(rows, ["drug", "age", "y"]))[0].rules["encoding"]
+    assert [feature.get("missing") for feature in encoding if feature.get("equals") == "None"] == [filling]

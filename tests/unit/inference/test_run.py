@@ -69,7 +69,7 @@ def test_inputs_can_be_arrays_rows_or_tables(dense, columns, file, tmp_path):
         ("x.txt", "1", "has 1 column, but the model takes 8"),
         ("x.npy", "1", "can't be read"),
         ("x.json", "{", "can't be read"),
-        ("x.json", "[[1, 2], [3]]", "can't be read"),
+        ("x.json", "[[1, 2], [3]]", "rows have different lengths"),
         ("x.json", "[[1, 2, 3]]", r"Expected: 8.*it takes X float32\[\?, 8\]"),
         ("x.json", "[1, 2, 3]", "takes rows of"),
         ("x.json", '["a"]', "takes float32"),

@@ -24,7 +24,7 @@ _LOOKS_LIKE = re.compile(
 _PLAIN = re.compile(r"-?\d+(\.\d+)?(e[-+]?\d{1,2})?", re.ASCII)
 _PLAIN_GAPS = ("", "NA", "N/A", "?", "null", "NULL")
 _FEW_ROWS = 16  # Python reads so few cells faster than it calls Arrow
-_SAMPLE = 200  # rows that show how a file writes numbers
+SAMPLE = 200  # rows that show how a file writes numbers
 _MAX_LENGTH = 64  # a longer text is not a number
 _ADVICE = "--param decimal=point or decimal=comma"
 
@@ -63,11 +63,16 @@ def read(table: Table, name: str, options: Options, room: np.ndarray | None = No
 def decimal_mark(table: Table) -> str:
     """The decimal mark that the first rows of a file show; empty if they show none, or both."""
     if not table.decimal_marks:
-        heads = (cells[:_SAMPLE] for cells in table.columns.values() if cells.type == pa.string())
+        heads = (cells[:SAMPLE] for cells in table.columns.values() if cells.type == pa.string())
         sample = pa.chunked_array([chunk for cells in heads for chunk in cells.chunks], pa.string())
-        bare = pc.replace_substring_regex(_normal(sample.unique()), f"{_CURRENCY}| ?%", "")
-        table.decimal_marks.append(_only(_needed(*_fits(bare))))
+        table.decimal_marks.append(mark_in(sample))
     return table.decimal_marks[0]
+
+
+def mark_in(texts: Any) -> str:
+    """The decimal mark that an Arrow array of texts shows; empty if it shows none, or both."""
+    bare = pc.replace_substring_regex(_normal(texts.unique()), f"{_CURRENCY}| ?%", "")
+    return _only(_needed(*_fits(bare)))
 
 
 def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
@@ -79,7 +84,7 @@ def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
             values[:] = [np.nan if text in _PLAIN_GAPS else float(text) for text in texts]
             return Numbers(values)
     gaps = None
-    for chunk in (*cells[:_SAMPLE].chunks, *cells[_SAMPLE:].chunks):  # a cast that fails is slow, so start small
+    for chunk in (*cells[:SAMPLE].chunks, *cells[SAMPLE:].chunks):  # a cast that fails is slow, so start small
         while True:
             try:
                 known = chunk if gaps is None else pc.if_else(pc.is_in(chunk, gaps), "nan", chunk)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -20,7 +20,6 @@ _HALF = r".?(?P<half>[ap])\.?m\.?"
 # A name such as America/Lima doesn't start with "am".
 _AFTER_DATE = rf"(?i)[t\s]{_CLOCK}(?:[,:]\d+)?(?:(?P<name>{zones.NAME})|{_HALF})?(?P<rest>.*)"
 _ALONE = rf"(?i)^\s*{_CLOCK}(?:{_HALF})?\s*$"
-_WAVES = {"sin": np.sin, "cos": np.cos}
 _WAVE_DIGITS = 9  # so that sin(π) is 0, and all platforms get the same number
 
 
@@ -74,15 +73,31 @@ def position(days: np.ndarray, cycle: str) -> np.ndarray:
     return dates.part(np.floor(days), "weekday")
 
 
-def feature(days: np.ndarray, described: Mapping[str, Any]) -> np.ndarray:
-    """The values of a feature with the key `time`, which polyshare.data.encoding describes."""
-    if described["time"] == "days":
-        return days
-    found = position(days, described["time"])
-    if "wave" not in described:
+class Features:
+    """Computes the features of a column of dates or times, which polyshare.data.encoding describes."""
+
+    def __init__(self, features: Sequence[Mapping[str, Any]]) -> None:
+        sources = [("part", each["part"]) if "part" in each else ("time", each["time"]) for each in features]
+        self._sources = list(dict.fromkeys(sources))
+        self._columns = np.array(list(map(self._sources.index, sources)))
+        waves = {at: each for at, each in enumerate(features) if "wave" in each}
+        self._waves = np.array(list(waves), int)
+        self._turns = np.array([2 * np.pi * wave["cycles"] for wave in waves.values()])
+        self._periods = np.array([PERIODS[wave["time"]] for wave in waves.values()])
+        self._is_sine = np.array([wave["wave"] == "sin" for wave in waves.values()], bool)
+
+    def __call__(self, days: np.ndarray) -> np.ndarray:
+        """A row of features for each of these days since 1970."""
+        found = np.array([_source(days, *source) for source in self._sources]).T[:, self._columns]
+        angles = self._turns * found[:, self._waves] / self._periods
+        found[:, self._waves] = np.where(self._is_sine, np.sin(angles), np.cos(angles)).round(_WAVE_DIGITS)
         return found
-    angle = 2 * np.pi * described["cycles"] * found / PERIODS[described["time"]]
-    return np.asarray(np.round(_WAVES[described["wave"]](angle), _WAVE_DIGITS))
+
+
+def _source(days: np.ndarray, key: str, name: str) -> np.ndarray:
+    if key == "part":
+        return dates.part(days, name)
+    return days if name == "days" else position(days, name)
 
 
 def _minutes(found: Any) -> np.ndarray:

@@ -6,7 +6,6 @@ A row whose cells are all empty is left out too, unless a model must answer ever
 from __future__ import annotations
 
 import itertools
-import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -19,11 +18,11 @@ import pyarrow.compute as pc
 from polyshare.data.files import footer
 from polyshare.data.files.header import Top, is_comment
 from polyshare.data.files.left_out import LeftOut
+from polyshare.data.names import is_placeholder
 from polyshare.data.report import ReadingReport, Unreadable, counted, listed
 from polyshare.data.table import Cells, Row, Table, check_size, flags, texts
 
 Piece: TypeAlias = tuple[list[Cells], np.ndarray]  # the columns and the line numbers of consecutive rows
-_SAVED_INDEX = re.compile(r"Unnamed: \d+(\.\d+)?|__index_level_\d+__|\.\.\.1")
 _FIRST_CELLS = 10  # of a column; they show that most columns are not empty
 
 
@@ -127,7 +126,7 @@ def named(
         kept[own] = cells
     if not kept:
         raise Unreadable(f"{file} has no column of numbers, dates or texts")
-    unnamed = frozenset(filter(_SAVED_INDEX.fullmatch, kept))
+    unnamed = frozenset(filter(is_placeholder, kept))
     return Table(file, kept, lines, separator, names is not None, unnamed, margin=0 if names else len(unused))
 
 

@@ -14,7 +14,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.files import delimited, grid, header, timestamps
+from polyshare.data.files import delimited, documents, grid, header, timestamps
 from polyshare.data.files.charsets import Text
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
@@ -78,8 +78,8 @@ def of_json(file: str, text: Any, report: ReadingReport, most: int | None, *, or
     if has_lines(text):
         rows = _parsed(file, _filled_lines(file, text))
     else:
-        rows = enumerate(_rows(parse(file, bytes(text))), 1)
-    return _of_rows(file, itertools.islice(rows, most), report, originals=originals)
+        rows = enumerate(documents.of_any_form(parse(file, bytes(text))).rows, 1)
+    return of_rows(file, itertools.islice(rows, most), report, originals=originals)
 
 
 def json_parts(file: str, text: Text, options: Options, report: ReadingReport, size: int) -> Iterator[Table]:
@@ -91,7 +91,7 @@ def json_parts(file: str, text: Text, options: Options, report: ReadingReport, s
             check_size(file, 1, len(fields))
     lines = _filled_lines(file, text)
     while some := delimited.take(lines, size, lambda numbered: len(numbered[1])):
-        yield _of_rows(file, _parsed(file, some), report, list(fields), originals=options.originals)
+        yield of_rows(file, _parsed(file, some), report, list(fields), originals=options.originals)
 
 
 def _filled_lines(file: str, text: Any) -> Iterator[tuple[int, str]]:
@@ -100,11 +100,6 @@ def _filled_lines(file: str, text: Any) -> Iterator[tuple[int, str]]:
 
 def _parsed(file: str, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, Any]]:
     return ((number, parse(file, line, number)) for number, line in lines)
-
-
-def of_document(file: str, document: Any, report: ReadingReport) -> Table:
-    """The rows or columns of a JSON document that has been parsed."""
-    return _of_rows(file, enumerate(_rows(document), 1), report)
 
 
 def of_frame(file: str, frame: Any, report: ReadingReport) -> Table:
@@ -155,42 +150,7 @@ def has_lines(text: Any) -> bool:
         return False
 
 
-def _rows(document: Any) -> Iterable[Any]:
-    """The rows of a document, in the forms that pandas and web interfaces write."""
-    if not isinstance(document, dict):
-        return document if isinstance(document, list) else [document]
-    values = list(document.values())
-    if isinstance(document.get("columns"), list) and _is_list_of(document.get("data"), list):
-        return (dict(zip(map(str, document["columns"]), row, strict=True)) for row in document["data"])
-    inner = [value for value in values if _is_list_of(value, dict)]
-    if len(inner) == 1:
-        return list(inner[0])
-    if _is_list_of(values, list):
-        if len(set(map(len, values))) > 1:
-            raise ValueError("its columns have different lengths")
-        return (dict(zip(document, row, strict=True)) for row in zip(*values, strict=True))
-    if _is_list_of(values, dict):
-        return _rows_of_objects(document)
-    return [document]
-
-
-def _rows_of_objects(document: dict[str, dict[str, Any]]) -> Iterable[Any]:
-    """The rows of an object of objects. The inner objects are columns, or rows, or the nested fields of one row."""
-    objects = list(document.values())
-    inner_keys = dict.fromkeys(key for one in objects for key in one)
-    are_alike = all(one.keys() == objects[0].keys() for one in objects)
-    # Rows are numbered, and most tables have more rows than columns.
-    look_like_rows = all(map(str.isdecimal, document)) or len(document) > len(inner_keys) > 1
-    if all(map(str.isdecimal, inner_keys)) or (are_alike and not look_like_rows):
-        return ({name: column.get(key) for name, column in document.items()} for key in inner_keys)
-    return objects if are_alike else [document]
-
-
-def _is_list_of(value: Any, kind: type) -> bool:
-    return isinstance(value, list) and bool(value) and all(isinstance(one, kind) for one in value)
-
-
-def _of_rows(
+def of_rows(
     file: str,
     rows: Iterator[tuple[int, Any]],
     report: ReadingReport,
@@ -198,7 +158,7 @@ def _of_rows(
     *,
     originals: bool = False,
 ) -> Table:
-    """`fields` are the columns in their order, if they are known."""
+    """Numbered rows of JSON. `fields` are the columns in their order, if they are known. Raises ValueError."""
     chunks: dict[str, list[Any]] = {name: [] for name in fields}
     kept: list[dict[str, Any]] = []
     nested: set[str] = set()
@@ -206,6 +166,7 @@ def _of_rows(
     lines: list[int] = []
     first: list[str] = []  # the fields of the first row
     longest: list[str] = []  # the fields of the longest row
+    stated = 0  # values
     while batch := list(itertools.islice(rows, _BATCH)):
         flat = [_flat(file, line, row) for line, row in batch]
         if not lines:
@@ -213,6 +174,8 @@ def _of_rows(
         longest = max([longest, *map(list, flat)], key=len)
         known = dict.fromkeys(itertools.chain(chunks, *flat))
         check_size(file, len(lines) + len(batch), len(known))
+        stated += sum(map(len, flat))
+        documents.check_density((len(lines) + len(batch)) * len(known), stated)
         for name in known:
             values = [row.get(name) for row in flat]
             if list in set(map(type, values)):
@@ -245,7 +208,8 @@ def _field_order(columns: dict[str, Cells], first: list[str], longest: list[str]
     The longest row gives the order, so that a field keeps its place even if the first rows lack it. The last column is
     the default target. Therefore fields that this row lacks go to the front, and so do rare fields at its end.
     """
-    elsewhere = [name for name in columns if name not in longest]
+    in_longest = set(longest)
+    elsewhere = [name for name in columns if name not in in_longest]
     trailing = []
     if first and first[-1] in longest:
         trailing = longest[longest.index(first[-1]) + 1 :]
@@ -260,9 +224,13 @@ def _is_rare(cells: Cells) -> bool:
 
 
 def _flat(file: str, line: int, row: Any) -> dict[str, Any]:
-    """The fields of a row. Nested fields get names such as address.town."""
     if not isinstance(row, dict):
         raise Unreadable(f"{file}, row {line} is not a JSON object with a field for each column")
+    return flattened(row)
+
+
+def flattened(row: dict[str, Any]) -> dict[str, Any]:
+    """The fields of a row. Nested fields get names such as address.town."""
     return dict(_fields(row))
 
 
@@ -271,7 +239,7 @@ def _fields(row: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
         if isinstance(value, dict):
             yield from _fields(value, f"{prefix}{name}.")
         else:
-            yield prefix + name, value
+            yield f"{prefix}{name}", value
 
 
 def _cells(column: Cells) -> Cells | None:

@@ -13,7 +13,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data import encoding
-from polyshare.data.cells import dates, moments, numbers, times, words
+from polyshare.data.cells import categories, dates, moments, numbers, times, words
 from polyshare.data.cells.numbers import Numbers
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files.footer import TOTAL
@@ -259,7 +259,11 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
                 Topic.LEFT_OUT, f"column {name!r} has texts that never repeat (--param categories={as_typed(name)})"
             )
     most_frequent = sorted(frequencies, key=lambda text: (-frequencies[text], text))[:MAX_CATEGORIES]
-    return [{"column": name, "equals": text} for text in sorted(most_frequent)]
+    found: Encoding = [{"column": name, "equals": text} for text in sorted(most_frequent)]
+    lost = [feature for feature in found if feature["equals"] in categories.LOST_BY_PANDAS]
+    if len(lost) == 1 and counts.total() == sum(map(len, tables)):  # so a later gap can only stand for this text
+        lost[0]["missing"] = 1.0
+    return found
 
 
 def _merge_spellings(name: str, counts: Counter[str], report: ReadingReport) -> dict[str, int]:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data import encoding
+from polyshare.data import converters
 from polyshare.data.cells import moments, numbers, times, words
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport
@@ -64,7 +64,7 @@ def times_of(tables: Sequence[Table], name: str, options: Options, order: str | 
         return inference.joined([moments.moments_of(table, name, {"order": order}, options) for table in tables])
     if inference.has_times([table.head(_HEAD) for table in tables], name, options):
         return times.alone(column(tables, name))
-    return inference.joined([encoding.numbers_of(table, name, "", options, ReadingReport()) for table in tables])
+    return inference.joined([converters.numbers_of(table, name, "", options, ReadingReport()) for table in tables])
 
 
 def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from polyshare.data import encoding
+from polyshare.data import converters
 from polyshare.data.cells import numbers, words
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Topic, Unreadable, as_typed, counted, listed
@@ -53,7 +53,7 @@ class TargetColumn:
         """The rows that have a label, and their labels."""
         name = table.need(self.name)
         if self.classes is None:
-            labels = encoding.numbers_of(table, name, self.unit, options, report)
+            labels = converters.numbers_of(table, name, self.unit, options, report)
             missing = ~np.isfinite(labels)
         else:
             texts, codes = words.read(table.columns[name])

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import numpy as np
 import pyarrow.compute as pc
 
-from polyshare.data import encoding
+from polyshare.data import converters, encoding
 from polyshare.data.cells import prose, words
 from polyshare.data.encoding import Encoding
 from polyshare.data.names import key
@@ -73,7 +73,8 @@ def weights(tables: Sequence[Table], features: Encoding, report: ReadingReport) 
     for table in tables:
         for name in encoding.columns_of(features):
             places = [at for at, one in enumerate(features) if one["column"] == name]
-            found = encoding.words_of(table, table.need(name), [features[at] for at in places], report)
+            column = converters.Words([features[at] for at in places], [0], Options())
+            found = column.read(converters.Reading(table, [table.need(name)], report))
             rows.append(first_row + found.rows)
             columns.append(np.array(places)[found.columns])
             values.append(found.values)
@@ -84,9 +85,6 @@ def weights(tables: Sequence[Table], features: Encoding, report: ReadingReport) 
 def _rows_by_word(tables: Sequence[Table], name: str) -> Counter[str]:
     counts: Counter[str] = Counter()
     for table in tables:
-        for rows, found in prose.words(table.columns[name]):
-            encoded = found.dictionary_encode()
-            size = max(1, len(encoded.dictionary))
-            once_per_row = np.unique(rows * size + encoded.indices.to_numpy()) % size
-            counts.update(dict(zip(encoded.dictionary.to_pylist(), np.bincount(once_per_row).tolist(), strict=True)))
+        for text in prose.each_text(table.columns[name]):
+            counts.update(dict.fromkeys(prose.words(text)).keys())
     return counts

@@ -56,5 +56,5 @@ class FeatureReader:
         """Whether these are more columns than the model takes by position."""
         if self.reader.encoding:
             targets = max(len(self.request.model_targets), 1)
-            return len(columns) > len(self.reader.trained_columns()) - targets
+            return len(columns) > len(self.reader.conversion.trained_columns()) - targets
         return len(columns) > sum(one.width or 1 for one in self.predictor.inputs)

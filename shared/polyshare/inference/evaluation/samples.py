@@ -153,7 +153,7 @@ def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: R
 def _check_shape(source: Source, x: np.ndarray, predictor: Predictor) -> None:
     """Refuse an array of other sizes here, because ONNX Runtime would report it as a failure of the model."""
     wanted = predictor.inputs[0].shape
-    if predictor.columns or len(wanted) != x.ndim:
+    if predictor.columns or predictor.has_preprocessor or len(wanted) != x.ndim:
         return
     if any(size not in (None, own) for size, own in zip(wanted[1:], x.shape[1:], strict=True)):
         takes = describe(predictor.inputs)

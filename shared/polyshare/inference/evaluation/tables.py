@@ -55,7 +55,7 @@ class EvaluationTables:
         self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
-            self._trained = self._model.trained_columns()
+            self._trained = self._model.conversion.trained_columns()
         own = request.model_targets if self._model.target is None else [self._model.target]
         self._is_model_target = bool(own) and not self._targets and not request.blind
         if self._is_model_target:
@@ -137,7 +137,7 @@ class EvaluationTables:
             if self._located(part, ReadingReport())[1] is None:
                 return False
             if not part.has_header:  # header=false makes a header the first row
-                self._model.of_table(self._inputs(part.head(1)))
+                self._model.conversion.whole(self._inputs(part.head(1)), ReadingReport())
         except Unreadable:
             return False
         return True

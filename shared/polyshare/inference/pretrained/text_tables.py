@@ -14,6 +14,7 @@ from dataclasses import replace
 import numpy as np
 import pyarrow as pa
 
+from polyshare.data.cells import numbers
 from polyshare.data.files import charsets, delimited, formats, parts
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source, naming
@@ -27,6 +28,9 @@ _PAIRS = (
     ("question1", "question2"), ("query", "passage"), ("query", "document"), ("question", "passage"),
 )  # fmt: skip
 _NAMES = ("text", "sentence", "review", "prompt")  # of a column of texts
+_HALVES = tuple(dict.fromkeys(name for pair in _PAIRS for name in pair if name not in _NAMES))
+_TASKS_OF_PAIRS = ("question-answering", "score")
+USUAL_NAMES = (*_NAMES, *itertools.chain(*_PAIRS))
 _NAME = re.compile(r"(?!.{41})(\S+ ){0,2}\S*(?<![.!?。！？])")  # of any column: up to three words, and no sentence
 _SEPARATOR = re.compile(r'\t|[;|,](?=\S| +")')  # in a sentence, a space follows
 _OTHER_FORMAT = re.compile(rb'PAR1|PK\x03\x04|\xd0\xcf|version https|\W*\{\s*"|\W*<(?i:!doctype|html|\?xml)')
@@ -70,31 +74,74 @@ def read(
 
 
 def columns(table: Table, stated: str | None, task: str, report: ReadingReport) -> list[str]:
-    """The column with the texts, or the two with pairs."""
+    """The column with the texts, or the two with pairs. Raises Unreadable if other columns could be meant."""
     counts = _column_counts(task)
     if stated:
         return _stated_columns(table, stated, counts)
     sizes = _text_sizes(table)
-    names = _usual_columns(table, sizes, counts)
-    if not names:
-        if 1 not in counts:
-            raise Unreadable(f"{table.file} needs the columns question and context; it has {listed(table.columns)}")
-        if not sizes:
-            raise Unreadable(f"{table.file} needs a column of texts; it has {listed(table.columns)}")
-        names = [max(sizes, key=sizes.__getitem__)]
-    if len(table.columns) > 1:
-        report.notice(f"{table.file}: the texts are in column {' and '.join(map(repr, names))} (--param text=…)")
+    names = _usual_columns(table, counts) or _only_texts(table, sizes, task)
     others = [name for name in sizes if name not in names]
-    if task != "score":
-        others = [name for name in others if sizes[name] > _SHORT_TEXT]
-    if others:
-        report.warn(f"{table.file}: column {listed([repr(name) for name in others])} has texts too, and is not used")
+    if task == "score" and len(names) == 1:
+        _check_single_texts(table, names[0], others, report)
+    if len(table.columns) > len(names):
+        report.notice(f"{table.file}: the texts are in column {' and '.join(map(repr, names))} (--param text=…)")
+    if sentences := [repr(name) for name in others if sizes[name] > _SHORT_TEXT]:
+        report.warn(f"{table.file}: column {listed(sentences)} has texts too, and is not used")
     return names
+
+
+def _usual_columns(table: Table, counts: tuple[int, ...]) -> list[str]:
+    """The first pair of columns, or else single column, that has a usual name."""
+    for usual in (*_PAIRS, *zip(_NAMES)):
+        names = [name for name in map(table.find, usual) if name is not None]
+        if len(names) == len(usual) and len(names) in counts:
+            return names
+    return []
+
+
+def _only_texts(table: Table, sizes: dict[str, float], task: str) -> list[str]:
+    """The only column that can have the texts: the others have numbers, or several identifiers or labels."""
+    counts = _column_counts(task)
+    if task in _TASKS_OF_PAIRS and not table.has_header and len(table.columns) == len(sizes) == 2:
+        return list(table.columns)
+    if 1 not in counts:
+        raise Unreadable(f"{table.file} needs the columns question and context; it has {listed(table.columns)}")
+    candidates = list(table.columns if len(table.columns) == 1 else sizes)
+    if not candidates:
+        raise Unreadable(f"{table.file} needs a column of texts; it has {listed(table.columns)}")
+    if len(candidates) == 1:
+        return candidates
+    with_sentences = [name for name in candidates if sizes[name] > _SHORT_TEXT]
+    if len(with_sentences) == 1 and len(table) > 1 and task not in _TASKS_OF_PAIRS:
+        return with_sentences
+    raise _undecided(table, candidates, counts)
+
+
+def _check_single_texts(table: Table, name: str, others: list[str], report: ReadingReport) -> None:
+    """The certificate of a model with one score doesn't show whether it is a reranker, which needs pairs."""
+    halves = [own for own in map(table.find, _HALVES) if own is not None]
+    if halves and name not in halves:
+        raise _undecided(table, [*halves, name], (1, 2))
+    if halves:
+        raise Unreadable(
+            f"{table.file} has the column {name!r}, but not the other half of a pair, such as passage. Name the "
+            "columns with --param text=FIRST,SECOND, or text=COLUMN for single texts"
+        )
+    unused = f", without column {listed(map(repr, others))}" if others else ""
+    report.notice(f"{table.file}: each text is scored alone{unused}. A reranker needs pairs, such as query and passage")
+
+
+def _undecided(table: Table, candidates: list[str], counts: tuple[int, ...]) -> Unreadable:
+    pair = ", or text=FIRST,SECOND for pairs" if 2 in counts else ""
+    return Unreadable(
+        f"{table.file}: the texts can be in column {listed(map(repr, candidates))}. Call their column text, or choose "
+        f"it with --param text=COLUMN{pair}"
+    )
 
 
 def _known_names(stated: str | None) -> set[str]:
     """The usual names of columns of texts and the names that the user stated, in the form for comparing."""
-    names = [*_NAMES, *itertools.chain(*_PAIRS)]
+    names = list(USUAL_NAMES)
     if stated:
         names += stated.split(",")
     return set(map(key, names))
@@ -151,22 +198,13 @@ def _stated_columns(table: Table, stated: str, counts: tuple[int, ...]) -> list[
 
 
 def _text_sizes(table: Table) -> dict[str, float]:
-    """The mean number of words in each column that has letters or is empty."""
+    """The mean number of words in each column that is not one of numbers."""
     sizes = {}
     for name, cells in table.columns.items():
         first = texts(cells[:_SAMPLED_CELLS]).to_pylist()
-        if not any(first) or any(character.isalpha() for cell in first for character in cell):
+        if not any(first) or not all(numbers.looks_like(cell.strip()) for cell in first if cell):
             sizes[name] = sum(len(cell.split()) + len(cell.encode()) / _BYTES_PER_WORD for cell in first) / len(first)
     return sizes
-
-
-def _usual_columns(table: Table, sizes: dict[str, float], counts: tuple[int, ...]) -> list[str]:
-    """The first pair of columns, or else single column, that has a usual name and contains texts."""
-    for usual in (*_PAIRS, *zip(_NAMES)):
-        names = [table.find(name) or "" for name in usual]
-        if len(names) in counts and sizes.keys() >= set(names):
-            return names
-    return []
 
 
 def _tables(
@@ -180,7 +218,7 @@ def _tables(
 def _list(source: Source, lines: Iterable[tuple[int, str]], most: int | None) -> Iterator[Table]:
     rest = itertools.islice(lines, most)
     while some := delimited.take(rest, parts.SIZE, lambda numbered: len(numbered[1]) + 1):
-        numbers, cells = zip(*some, strict=True)
+        positions, cells = zip(*some, strict=True)
         with naming(source.name):
             column = pa.chunked_array([cells], pa.string())
-        yield Table(source.name, {"0": column}, np.array(numbers), _NO_SEPARATOR, has_header=False)
+        yield Table(source.name, {"0": column}, np.array(positions), _NO_SEPARATOR, has_header=False)

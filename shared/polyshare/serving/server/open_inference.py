@@ -107,7 +107,9 @@ def _data(model: Model, arrays: dict[str, np.ndarray]) -> Any:
     """What the predictor takes: the ONNX file's own tensors, samples, or raw columns."""
     takes = model.predictor.takes
     if takes in _SAMPLES and arrays.keys() == {_SAMPLES[takes]}:
-        samples = arrays[_SAMPLES[takes]].ravel()
+        samples = arrays[_SAMPLES[takes]]
+        if takes != "texts" or samples.shape[1:] != (2,):  # else each row is a pair
+            samples = samples.ravel()
         return (_decoded(_SAMPLES[takes], samples) if takes == "texts" else samples).tolist()
     arrays = {name: _decoded(name, array) for name, array in arrays.items()}
     if not arrays.keys() & model.columns.keys():

@@ -1,6 +1,7 @@
-"""The short way for a few rows gives exactly the inputs and the notices of the reader of tables."""
+"""Rows of Python's values give exactly the inputs and the notices of the same rows in a file."""
 
 import datetime
+import json
 import random
 
 import numpy as np
@@ -8,6 +9,7 @@ import pytest
 
 from polyshare.inference import Predictor, Refused
 from tests.support.echo_model import echo_model
+from tests.support.seed import SEED
 
 WAVES = [
     {"column": "at", "time": cycle, "wave": wave, "cycles": cycles}
@@ -16,7 +18,7 @@ WAVES = [
     for cycles in (1, 2)
 ]
 ENCODING = [
-    {"column": "mass", "missing": 4.5},
+    {"column": "mass", "missing": 4.5, "bounds": [0, 900]},
     {"column": "share", "unit": "%"},
     *({"column": "town", "equals": one} for one in ("Graz", "Köln", "NA", "7", "True", " odd")),
     {"column": "at", "time": "days", "missing": 19754.0, "order": "dmy"},
@@ -36,8 +38,8 @@ MODELS = {
     "texts": ({"X": ("string", 2)}, {"texts": {"X": [{"column": "town"}, {"column": "note"}]}}),
 }
 ODD = [
-    None, "", "NA", "gone", -999, -999.0, True, 7, 7.0, -0.0, 1.234, 1.234e-5, 1e39, 2**31, 2**53 + 1, 10**400, np.nan,
-    np.inf, "1.234", "3,5", "graz", " Graz", " odd", "W1, w2!", "w1 é", "a\0", "\ud800", [1], {"a": 1}, "2024-02-30",
+    None, "", "NA", "gone", -999, -999.0, True, 7, 7.0, -0.0, 1.234, 1.234e-5, 1e39, 2**31, 2**53 + 1, np.nan,
+    np.inf, "1.234", "3,5", "graz", " Graz", " odd", "W1, w2!", "w1 é", "a\0", "\ud800", [1, 2], {"a": 1}, "2024-02-30",
     "2024-03-01", "2024-03-01T00:00", "2024-03-01 24:00", "2024-03-01T23:59:59.999999", "2024-03-01T10:00+02:00",
     "01/02/2024", "0001-01-01 01:00", "1969-12-31T05:00:07.5Z", "9999-12-31T23:59:59.999999",
 ]  # fmt: skip
@@ -64,21 +66,30 @@ def cell_of(chance, column):
     }.get(column, chance.choice(["3,5", 1, None]))
 
 
-def outcome(model, rows):
+def outcome(predict, *arguments):
     try:
-        answers = model.predict(rows)
-    except Refused as error:
-        return str(error)
-    return {name: (one.dtype, one.tolist()) for name, one in answers.outputs.items()}, answers.notices
+        answers = predict(*arguments)
+    except Refused:
+        return None
+    notices = sorted(notice.replace("a.jsonl", "the table") for notice in answers.notices if "notice" in notice)
+    return {name: (array.dtype, array.tolist()) for name, array in answers.outputs.items()}, notices
 
 
 @pytest.mark.parametrize("name", MODELS)
 @pytest.mark.parametrize("count", [100, pytest.param(2000, marks=pytest.mark.exhaustive)])
-def test_both_ways_agree(name, count, tmp_path):
+def test_objects_and_files_agree(name, count, tmp_path):
     inputs, rules = MODELS[name]
-    model, chance = Predictor(echo_model(tmp_path / "m", **inputs), rules), random.Random(count)
-    requests = [rows_of(chance, model.columns) for _ in range(count)]
-    clear = [rows for rows in requests if model._fast_path.convert(rows)]
-    assert count / 5 < len(clear) < count
-    for rows in clear:
-        assert outcome(model, rows) == outcome(model, tuple(rows)), rows  # a tuple always becomes a table
+    model, chance = Predictor(echo_model(tmp_path / "m", **inputs), rules), random.Random(f"{SEED} {count}")
+    answered = 0
+    for _ in range(count):
+        rows = rows_of(chance, model.columns)
+        found = outcome(model.predict, rows)
+        if found and b"ud800" in as_lines(rows):  # in an unused column, which only a file must be able to hold
+            continue
+        assert found == outcome(model.predict_file, "a.jsonl", as_lines(rows)), rows
+        answered += found is not None
+    assert count / 5 < answered < count
+
+
+def as_lines(rows):
+    return "\n".join(map(json.dumps, rows)).replace("NaN", "null").encode()

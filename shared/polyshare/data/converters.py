@@ -1,0 +1,317 @@
+"""The conversion of each kind of column into its features, which polyshare.data.encoding describes.
+
+A converter is prepared once for a model. `read` then takes any number of rows, from a file or from Python's objects.
+`write` puts some of these rows into X. What `read` returns is far smaller than the features.
+"""
+
+from __future__ import annotations
+
+import datetime
+import itertools
+import math
+import re
+import struct
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from operator import itemgetter
+from typing import Any, Protocol
+
+import numpy as np
+
+from polyshare.data import bounds
+from polyshare.data.cells import categories, moments, numbers, prose, times, words, zones
+from polyshare.data.object_rows import ObjectRows, Rows, texts_of
+from polyshare.data.options import Options
+from polyshare.data.report import FarValues, ReadingReport, Unreadable, as_typed, counted
+from polyshare.data.table import Table, as_text
+
+Features = Sequence[Mapping[str, Any]]
+_ISO = re.compile(r"\d{4}-\d\d-\d\d([T ]([01]\d|2[0-3]):\d\d(:\d\d(\.\d{1,6})?)?(Z|[-+]\d\d:\d\d)?)?", re.ASCII)
+_EPOCH = datetime.date(1970, 1, 1).toordinal()
+_DATES_AT_ONCE = 2**14  # their waves need several times the memory of their features
+_MISSING = -2  # instead of the position of a category
+
+
+@dataclass(slots=True)
+class Reading:
+    """Rows on their way into X. `names` has the rows' own name of the column of each feature."""
+
+    rows: Rows
+    names: Sequence[str]
+    report: ReadingReport
+    known: Mapping[str, numbers.Numbers] = field(default_factory=dict)  # columns that were read as numbers already
+    _decimal_marks: list[str] = field(default_factory=list)
+
+    def table(self, name: str) -> Table:
+        """A table with this column, for the reader of texts."""
+        return self.rows if isinstance(self.rows, Table) else self.rows.table(name)
+
+    def table_of_numbers(self, name: str) -> Table:
+        """Like `table`, with the decimal mark that all columns show."""
+        if isinstance(self.rows, Table):
+            return self.rows
+        self._decimal_marks = self._decimal_marks or [self.rows.decimal_mark()]
+        return replace(self.rows.table(name), decimal_marks=self._decimal_marks)
+
+    def count(self, rows: np.ndarray, name: str, noun: str, detail: str) -> None:
+        """Add a notice about these rows of a column, if there are any."""
+        if len(rows):
+            self.report.count(len(rows), noun, detail, self.rows.where(rows[0], name), (self.rows.file, name))
+
+    def count_far(self, rows: np.ndarray, name: str, feature: Mapping[str, Any]) -> None:
+        """Report the rows of a column whose values are far outside the bounds of its feature."""
+        unit = "line" if isinstance(self.rows, Table) and self.rows.separator else "row"
+        found = FarValues(feature["column"], feature["bounds"], self.rows.where(rows[0], name), unit)
+        found = self.report.far_values.setdefault((self.rows.file, name), found)
+        found.add(len(rows), (self.rows.lines[row] for row in rows))
+
+    def count_gaps(self, rows: np.ndarray, name: str, feature: Mapping[str, Any]) -> None:
+        self.count(rows, name, "missing value", ", filled with the training median" if "missing" in feature else "")
+
+
+class Converter(Protocol):
+    """`read` raises Unreadable. `write` fills the converter's features of all rows of `x`, from row `start` on."""
+
+    def read(self, reading: Reading) -> Any: ...
+
+    def write(self, values: Any, start: int, x: np.ndarray) -> None: ...
+
+
+class Numbers:
+    """Neighbouring columns of numbers. They are converted together, because each call of numpy has a fixed cost."""
+
+    def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
+        self.span = slice(positions[0], positions[-1] + 1)
+        self._features, self._options = features, options
+        self._pack = struct.Struct(f"{len(features)}d").pack
+        self._lowest, self._highest = np.array(list(map(bounds.limits, features))).T.copy()
+        self._percentages = [at for at, feature in enumerate(features) if feature.get("unit") == "%"]
+        codes = (words.missing_numbers(options.for_column(feature["column"])) for feature in features)
+        self._codes = [(at, code) for at, own in enumerate(codes) for code in own]
+
+    def read(self, reading: Reading, room: np.ndarray | None = None) -> np.ndarray:
+        """The numbers may be written to `room`, which saves a copy."""
+        names = reading.names[self.span]
+        if isinstance(reading.rows, ObjectRows):
+            block = self._of_objects(reading, reading.rows, names)
+        else:
+            block = np.empty((len(reading.rows), len(names)), order="F") if room is None else room
+            for at, name in enumerate(names):
+                block[:, at] = self._of_table(reading, at, name)
+        self.complete(block, reading)
+        return block
+
+    def complete(self, block: np.ndarray, reading: Reading) -> None:
+        """Fill the gaps among these numbers. Report the gaps, and the values far outside the training's bounds."""
+        for at, code in self._codes:
+            block[block[:, at] == code, at] = np.nan
+        is_ordinary = (block >= self._lowest) & (block <= self._highest)
+        if np.count_nonzero(is_ordinary) == block.size:
+            return
+        for at in (~is_ordinary.all(axis=0)).nonzero()[0].tolist():
+            feature, name, column = self._features[at], reading.names[self.span.start + at], block[:, at]
+            unusual = (~is_ordinary[:, at]).nonzero()[0]
+            is_gap = np.isnan(column[unusual])
+            gaps = unusual[is_gap]
+            column[gaps] = feature.get("missing", np.nan)
+            reading.count_gaps(gaps, name, feature)
+            if len(gaps) < len(unusual):
+                reading.count_far(unusual[~is_gap], name, feature)
+
+    def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
+        x[:, self.span] = values[start : start + len(x)]
+
+    def _of_objects(self, reading: Reading, rows: ObjectRows, names: Sequence[str]) -> np.ndarray:
+        cells_of = itemgetter(*names) if len(names) > 1 else lambda row: (row[names[0]],)
+        with_texts: set[int] = set()  # positions of columns
+        packed = bytearray()
+        for row in rows.cells:
+            try:
+                packed += self._pack(*cells_of(row))
+            except (KeyError, struct.error):
+                packed += self._packed_with_gaps(list(map(row.get, names)), with_texts)
+        block = np.frombuffer(packed).reshape(len(rows), len(names))
+        with_texts.update(at for at in self._percentages if np.any(np.abs(block[:, at]) > 1))  # they lack their unit
+        for at in sorted(with_texts):
+            block[:, at] = self._of_table(reading, at, names[at])
+        return block
+
+    def _packed_with_gaps(self, cells: list[Any], with_texts: set[int]) -> bytes:
+        """The bytes of a row, with NaN for each cell that is no number. Those that need reading join `with_texts`."""
+        cells = [math.nan if cell is None else cell for cell in cells]
+        try:
+            return self._pack(*cells)
+        except struct.error:
+            others = {at for at, cell in enumerate(cells) if not _is_float(cell)}
+        with_texts.update(at for at in others if cells[at] != "")
+        return self._pack(*(math.nan if at in others else cell for at, cell in enumerate(cells)))
+
+    def _of_table(self, reading: Reading, at: int, name: str) -> np.ndarray:
+        unit = self._features[at].get("unit", "")
+        table = reading.table_of_numbers(name)
+        return numbers_of(table, name, unit, self._options, reading.report, reading.known.get(name))
+
+
+class Categories:
+    """A column of categories, as the position of each row's category."""
+
+    def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
+        texts = [feature["equals"] for feature in features]
+        self._first, self._positions = positions[0], _index(positions)
+        self._known, self._codes = categories.Categories(texts), np.arange(len(texts))
+        self._absent = words.missing_texts(options.for_column(features[0]["column"]))
+        self._of_gaps = next((code for code, feature in enumerate(features) if feature.get("missing")), _MISSING)
+        self._gap_notice = ", in no category"
+        if self._of_gaps != _MISSING:
+            self._gap_notice = f", read as the category {texts[self._of_gaps]!r}, which pandas turns into NaN"
+        elif lost := sorted(categories.LOST_BY_PANDAS.intersection(texts)):
+            self._gap_notice += f" (pandas turns the category {lost[0]!r} into NaN, unless keep_default_na=False)"
+
+    def read(self, reading: Reading) -> np.ndarray:
+        name = reading.names[self._first]
+        texts, rows = texts_of(reading.rows, name)
+        codes = [self._code(words.trimmed(text)) for text in texts]
+        found: np.ndarray = np.array(codes, np.int32)[rows]
+        if _MISSING in codes:
+            gaps = (found == _MISSING).nonzero()[0]
+            found[gaps] = self._of_gaps
+            reading.count(gaps, name, "missing value", self._gap_notice)
+        if categories.UNKNOWN in codes:
+            reading.count((found == categories.UNKNOWN).nonzero()[0], name, "rare or unknown text", ", in no category")
+        return found
+
+    def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
+        x[:, self._positions] = values[start : start + len(x), np.newaxis] == self._codes
+
+    def _code(self, text: str) -> int:
+        if text in self._absent and text not in self._known:
+            return _MISSING
+        return self._known.position(text)
+
+
+class Words:
+    """A column of free text, as the weights of its words."""
+
+    def __init__(self, features: Features, positions: Sequence[int], _options: Options) -> None:
+        self._first, self._index, self._positions = positions[0], _index(positions), np.array(positions)
+        known = [feature["word"] for feature in features]
+        self._vocabulary = prose.Vocabulary(known, [feature["idf"] for feature in features])
+
+    def read(self, reading: Reading) -> prose.Weights:
+        rows, name = reading.rows, reading.names[self._first]
+        texts = prose.each_text(rows.columns[name]) if isinstance(rows, Table) else map(as_text, rows.column(name))
+        found = self._vocabulary.weights(texts)
+        sizes = np.bincount(found.rows, minlength=len(rows))
+        reading.count((sizes == 0).nonzero()[0], name, "text", " without a known word")
+        return found
+
+    def write(self, values: prose.Weights, start: int, x: np.ndarray) -> None:
+        inside = slice(*values.rows.searchsorted((start, start + len(x))))
+        x[:, self._index] = 0
+        x[values.rows[inside] - start, self._positions[values.columns[inside]]] = values.values[inside]
+
+
+class Dates:
+    """A column of dates or times, as days since 1970."""
+
+    def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
+        self._first, self._positions = positions[0], _index(positions)
+        self._features, self._options = features, options
+        self._of_days = times.Features(features)
+        self._of_gaps = np.array([feature.get("missing", 0.0) for feature in features])
+        self._absent = words.missing_values(options.for_column(features[0]["column"]))
+        self._uses_hours = any(feature.get("time") == "hour" for feature in features)
+
+    def read(self, reading: Reading) -> np.ndarray:
+        name = reading.names[self._first]
+        days = self._of_objects(reading.rows.column(name)) if isinstance(reading.rows, ObjectRows) else None
+        if days is None:
+            days = moments.times_of(reading.table(name), name, self._features, self._options, reading.report)
+        reading.count_gaps(np.isnan(days).nonzero()[0], name, self._features[0])
+        return days
+
+    def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
+        for first in range(0, len(x), _DATES_AT_ONCE):
+            part = x[first : first + _DATES_AT_ONCE]
+            days = values[start + first : start + first + len(part)]
+            found = self._of_days(days)
+            found[np.isnan(days)] = self._of_gaps
+            part[:, self._positions] = found
+
+    def _of_objects(self, cells: list[Any]) -> np.ndarray | None:
+        """The days of dates and of their form in JSON; None if the column needs the reader of tables."""
+        if self._features[0].get("time") == "hour":  # times without dates
+            return None
+        days = []
+        for cell in cells:
+            if (day := math.nan if cell is None else self._days(cell)) is None:
+                return None
+            days.append(day)
+        times_of_day = {day % 1 for day in days if not math.isnan(day)}
+        return None if self._uses_hours and times_of_day == {0} else np.array(days)
+
+    def _days(self, cell: Any) -> float | None:
+        text = as_text(cell)
+        if not _ISO.fullmatch(text) or text[:10] in self._absent:
+            return None
+        try:
+            written = datetime.datetime.fromisoformat(text)
+        except ValueError:
+            return None
+        moment = zones.local_time(written, self._features[0])
+        if moment is None:
+            return None
+        day = float(moment.toordinal() - _EPOCH)
+        if "part" in self._features[0]:  # formats 2 and 3 have only whole days
+            return day
+        seconds = (moment.second * 10**6 + moment.microsecond) / 10**6
+        hours = moment.hour + moment.minute / 60 + seconds / 3600
+        return day + hours / times.HOURS
+
+
+BY_KIND: dict[str, Callable[[Features, Sequence[int], Options], Converter]] = {
+    "numbers": Numbers,
+    "categories": Categories,
+    "texts": Words,
+    "dates": Dates,
+}
+
+
+def numbers_of(
+    table: Table, name: str, unit: str, options: Options, report: ReadingReport, found: numbers.Numbers | None = None
+) -> np.ndarray:
+    """A column that must have numbers, in `unit` or without one. True is 1 and false 0."""
+    found = found or numbers.read(table, name, options)
+    if found.ambiguous:
+        raise found.ambiguous
+    if found.assumed:
+        report.notice(found.assumed)
+    values, others = found.values, found.others
+    if found.unit not in ("", unit) or (unit == "%" and not found.unit and np.any(np.abs(values) > 1)):
+        where = table.where(int(np.argmax(~np.isnan(values))), name)
+        raise Unreadable(f"{where} has the unit {found.unit or 'none'}, but the training data had {unit or 'none'}")
+    if len(others):
+        texts, codes = words.read(table.columns[name].take(others))
+        truths = words.positions(texts, ("false", "true"))[codes]
+        values = values.copy()
+        values[others[truths >= 0]] = truths[truths >= 0]
+        others = others[truths < 0]
+    if len(others) and name not in map(table.find, options.numbers):
+        what = "number with the unit of the others" if found.unit else "number"
+        raise Unreadable(
+            f"{table.where(others[0], name)} is not a {what} ({counted(len(others), 'such cell')}). Correct it, or "
+            f"read such cells as missing with --param numbers={as_typed(name)}. For a training, there are also "
+            f"categories={as_typed(name)} and drop={as_typed(name)}"
+        )
+    return values
+
+
+def _index(positions: Sequence[int]) -> slice | list[int]:
+    """An index of numpy for these positions. A slice is far faster than a list."""
+    are_neighbours = all(second == first + 1 for first, second in itertools.pairwise(positions))
+    return slice(positions[0], positions[-1] + 1) if are_neighbours else list(positions)
+
+
+def _is_float(cell: object) -> bool:
+    """Whether a cell is a number that a float can hold."""
+    return isinstance(cell, float) or (isinstance(cell, int) and abs(cell) < 2**1023)
