@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import signal
 import threading
 from collections.abc import Iterator
+from functools import partial
 from http.server import ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
@@ -14,11 +16,14 @@ import pytest
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from polyshare.telemetry import tracing
+from polyshare.inference import Predictor
+from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.opentelemetry import METRICS, Telemetry
+from tests.support.echo_model import echo_model
 from tests.support.http_server import QuietHandler
 from tests.support.http_world import HttpWorld
 from tests.support.served import Platform
+from tests.support.served_model import as_model, call
 from tests.support.world import IMAGE
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
@@ -53,7 +58,7 @@ class Receiver:
             assert path == "/v1/metrics"
             for exported in ExportMetricsServiceRequest.FromString(body).resource_metrics:
                 for metric in (metric for scope in exported.scope_metrics for metric in scope.metrics):
-                    points = metric.gauge.data_points or metric.histogram.data_points
+                    points = getattr(metric, metric.WhichOneof("data")).data_points
                     self.metrics.setdefault(metric.name, []).extend((_read(p.attributes), p) for p in points)
 
 
@@ -113,6 +118,30 @@ def test_anchor_jobs_and_sweep_export_metrics(
     (written,) = (span for span in mine if span.name == "ledger register")
     assert _read(written.attributes)["polyshare.asset"] == model
     assert written.end_time_unix_nano >= written.start_time_unix_nano
+
+
+def test_serve_counts_far_values_of_each_kind_of_request(tmp_path, receiver, monkeypatch, caplog):
+    monkeypatch.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url)
+    telemetry = Telemetry({"OTEL_EXPORTER_OTLP_ENDPOINT": receiver.url})
+    rules = {"encoding": [{"column": "heat", "bounds": [0, 50]}], "target": "y"}
+    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float64", 1)), rules))
+    heat = [20, 65535, -999]
+    event = {"ce-specversion": "1.0", "ce-id": "1", "ce-source": "oven", "ce-type": "reading"}
+    tensor = {"name": "heat", "datatype": "FP64", "shape": [3], "data": heat}
+    send = partial(call, model, telemetry=telemetry)
+    caplog.handler.setFormatter(logs.Json())
+    with caplog.at_level("INFO", "polyshare"):
+        send("/predict", json={"heat": heat})
+        send("/predict", content="heat\n20\n65535\n-999\n", headers={"content-type": "text/csv"})
+        send("/", json={"heat": heat}, headers=event)
+        send("/v2/models/late/infer", json={"inputs": [tensor]})
+        send("/predict", json={"heat": 20})
+    telemetry.close()
+    lines = [json.loads(line) for line in caplog.text.splitlines()]
+    assert [line.get("far_values") for line in lines] == [{"heat": 2}] * 4 + [None]
+    ((attributes, point),) = receiver.metrics["polyshare.serve.far_values"]
+    assert (attributes, point.as_int) == ({"model": "acme/late@1", "column": "heat"}, 8)
+    assert {_read(span.attributes)["polyshare.model"] for _, span in receiver.spans} == {"acme/late@1"}
 
 
 @pytest.mark.parametrize(

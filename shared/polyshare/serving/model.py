@@ -74,10 +74,8 @@ class Model:
             data: A frame, a dict, a list of dicts, an array, or the `Path` of a file. Pretrained models take texts,
                 images or sounds.
         """
-        if isinstance(data, str) and self.predictor.takes != "texts":
-            data = Path(data)
         try:
-            answers = self.predictor.predict(data, as_parameters(parameters))
+            answers = self.predictor.predict(data, as_parameters(parameters), paths=True)
         except Refused as error:
             raise Invalid(respelled(str(error), _as_keyword)) from None  # the cause would advise --param
         answers.notices[:] = [respelled(notice, _as_keyword) for notice in answers.notices]

@@ -27,6 +27,8 @@ METRICS: Mapping[str, tuple[str, str, tuple[float, ...] | None]] = {
     "polyshare.writes": ("{record}", "records not on the ledger yet, by state", None),
     "polyshare.jobs": ("{job}", "unfinished jobs, by state", None),
 }
+# name → (unit, description)
+COUNTERS = {"polyshare.serve.far_values": ("{value}", "inputs far outside the training's bounds, by model and column")}
 _CLOSE_SECONDS = 5.0
 _log = logging.getLogger("polyshare")
 
@@ -55,7 +57,7 @@ class Telemetry:
         return tracing.unrecorded_span(traceparent)
 
     def measure(self, name: str, value: float, **attributes: str | float) -> None:
-        """Record a value of one of `METRICS`."""
+        """Record a value of one of `METRICS`, or add it to one of `COUNTERS`."""
         if self.instruments:
             self.instruments[name](value, attributes)
 
@@ -85,6 +87,8 @@ class Telemetry:
         provider = MeterProvider([PeriodicExportingMetricReader(OTLPMetricExporter())], self._spans.resource)
         self._closing.append(provider.shutdown)
         meter = provider.get_meter("polyshare")
+        for name, (unit, description) in COUNTERS.items():
+            self.instruments[name] = meter.create_counter(name, unit, description).add
         for name, (unit, description, bounds) in METRICS.items():
             self.instruments[name] = (
                 meter.create_gauge(name, unit, description).set

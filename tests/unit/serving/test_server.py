@@ -22,7 +22,7 @@ from polyshare.inference import Predictor
 from polyshare.inference.pretrained import media
 from polyshare.serving.server import predictions
 from polyshare.serving.server.app import Application
-from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS
+from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, MOST_ROWS
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from tests.support.echo_model import echo_model
@@ -204,6 +204,17 @@ def test_image_is_a_body_or_a_binary_input(tmp_path):
     header = json.dumps({"inputs": [tensor]}).encode()
     answer = call(model, INFER, content=header + binary, headers={"inference-header-content-length": str(len(header))})
     assert answer.json()["outputs"][0]["data"] == red
+
+
+def test_too_many_rows_are_refused_before_any_is_read(tmp_path):
+    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", heat=("float64", 1)), {}))
+    cells = ["1"] * MOST_ROWS
+    cells.insert(100, "warm")  # reading it would cause 400
+    tensor = {"name": "heat", "datatype": "BYTES", "shape": [len(cells)], "data": cells}
+    assert call(model, "/predict", json=[{"heat": cell} for cell in cells]).status_code == 413
+    assert call(model, "/predict", content="\n".join(["heat", *cells]), headers=CSV).status_code == 413
+    assert call(model, INFER, json={"inputs": [tensor]}).status_code == 413
+    assert call(model, "/predict", json={"heat": [1] * MOST_ROWS}).status_code == 200
 
 
 def test_token_guards_all_but_the_probes(model):

@@ -15,8 +15,8 @@ from starlette.requests import ClientDisconnect
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, Unauthenticated, Unavailable
-from polyshare.inference import Refused
+from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, TooLarge, Unauthenticated, Unavailable
+from polyshare.inference import Refused, TooManyRows
 from polyshare.serving.model import Model
 from polyshare.serving.server import open_inference, openapi, predictions
 from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, ModelCall, as_json, for_http
@@ -156,9 +156,16 @@ class Application:
             if self._current() is model:  # otherwise it may have been revoked meanwhile
                 break
         log.about["model"] = model.version
+        if call.far_values:
+            self._count_far_values(call, log)
         response.raw_headers.append((b"polyshare-model", model.version.encode()))
         response.raw_headers.append((b"polyshare-contract", model.contract.encode()))
         return response
+
+    def _count_far_values(self, call: ModelCall, log: RequestLog) -> None:
+        log.fields["far_values"] = dict(call.far_values)
+        for column, count in call.far_values.items():
+            self._telemetry.measure("polyshare.serve.far_values", count, model=call.model.version, column=column)
 
     def _end(self, log: RequestLog, response: Response) -> None:
         log.end(response.status_code)
@@ -187,6 +194,8 @@ def _refusal(error: Exception, request: RequestHead, log: RequestLog) -> Respons
 
 
 def _for_caller(error: Exception, log: RequestLog) -> PolyshareError:
+    if isinstance(error, TooManyRows):
+        return TooLarge(str(error))
     if isinstance(error, Refused):
         return Invalid(for_http(str(error)))
     if isinstance(error, PolyshareError):

@@ -12,27 +12,31 @@ from starlette.responses import Response
 
 from polyshare.data.report import respelled
 from polyshare.domain import decoding
-from polyshare.errors import Invalid, TooLarge
+from polyshare.errors import Invalid
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
 
 LARGEST_BODY = 8 * 1024**2  # bytes
-MOST_ROWS = 100_000
+MOST_ROWS = 100_000  # as JSON, the answers to short rows take a hundred times their memory
 MOST_REQUESTS = 256  # at a time: each can hold a body
 
 
-class ModelCall(msgspec.Struct, frozen=True):
+class ModelCall(msgspec.Struct):
     model: Model
     headers: Mapping[str, str]
     query: Mapping[str, str]
     body: bytes
+    far_values: Mapping[str, int] = {}  # of its prediction, by column
 
+    def predict(self, data: object, parameters: Mapping[str, str]) -> Answers:
+        answers = self.model.predictor.predict(data, parameters, most_rows=MOST_ROWS)
+        self.far_values = answers.far_values
+        return answers
 
-def limited(answers: Answers) -> Answers:
-    """Raises TooLarge: as JSON, the answers to short rows take a hundred times their memory."""
-    if len(answers) > MOST_ROWS:
-        raise TooLarge(f"the request has more than {MOST_ROWS:,} rows: send them in parts")
-    return answers
+    def predict_file(self, name: str, content: bytes) -> Answers:
+        answers = self.model.predictor.predict_file(name, content, self.query, most_rows=MOST_ROWS)
+        self.far_values = answers.far_values
+        return answers
 
 
 def for_http(message: str) -> str:

@@ -18,7 +18,7 @@ from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.inference import Tensor
 from polyshare.serving.model import Model, as_parameters
 from polyshare.serving.server import tensors
-from polyshare.serving.server.call import ModelCall, as_json, for_http, limited, read_json
+from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json
 from polyshare.web.problems import retry_headers
 
 _JSON_LENGTH = "inference-header-content-length"
@@ -67,7 +67,7 @@ def model_is_ready(call: ModelCall) -> Response:
 def infer(call: ModelCall) -> Response:
     model = call.model
     asked, arrays = _read(call.body, call.headers.get(_JSON_LENGTH, str(len(call.body))))
-    answers = limited(model.predictor.predict(_data(model, arrays), _reading_parameters(asked, call.query)))
+    answers = call.predict(_data(model, arrays), _reading_parameters(asked, call.query))
     wanted = [one.name for one in asked.outputs or ()] or list(answers.outputs)
     if unknown := [repr(name[:100]) for name in wanted if name not in answers.outputs]:
         raise Invalid(f"the model has no output {few(unknown)}; it has {', '.join(answers.outputs)}")

@@ -16,7 +16,7 @@ from polyshare import events
 from polyshare.errors import Invalid
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
-from polyshare.serving.server.call import ModelCall, as_json, for_http, limited, read_json
+from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json
 
 JSON = "application/json"
 PREDICTED = "polyshare.model.predicted"  # the type of the events that answer
@@ -55,13 +55,13 @@ def predict(call: ModelCall) -> Response:
 def _answers(call: ModelCall, content_type: str, body: bytes) -> Answers:
     media_type = content_type.partition(";")[0].strip().lower()
     if media_type == JSON or media_type.endswith("+json"):
-        return call.model.predictor.predict(read_json(body), call.query)
+        return call.predict(read_json(body), call.query)
     suffix = SUFFIXES.get(media_type)
     if suffix is None:
         raise Invalid(f"the content type is {media_type[:100]!r}: send {JSON}, or one of {', '.join(SUFFIXES)}")
     if body.startswith(_COMPRESSED):  # the reader would unpack it, whatever its size
         raise Invalid(f"the body is a compressed file, and not {media_type}: send it uncompressed")
-    return call.model.predictor.predict_file(f"body{suffix}", body, call.query)
+    return call.predict_file(f"body{suffix}", body)
 
 
 def _identity(model: Model) -> dict[str, Any]:
@@ -70,7 +70,7 @@ def _identity(model: Model) -> dict[str, Any]:
 
 def _document(model: Model, answers: Answers) -> dict[str, Any]:
     notices = [for_http(notice) for notice in answers.notices]
-    return _identity(model) | {"predictions": limited(answers).records(), "notices": notices}
+    return _identity(model) | {"predictions": answers.records(), "notices": notices}
 
 
 def _answer_event(call: ModelCall) -> Response:
@@ -93,7 +93,7 @@ def _answers_to_event(call: ModelCall, event: CloudEvent) -> Answers:
         return _answers(call, content_type, event.data)
     if isinstance(event.data, str) and not content_type.partition(";")[0].endswith("json"):
         return _answers(call, content_type, event.data.encode(errors="replace"))
-    return call.model.predictor.predict(event.data, call.query)
+    return call.predict(event.data, call.query)
 
 
 def _read_event(call: ModelCall, is_structured: bool) -> CloudEvent:
