@@ -23,7 +23,9 @@ def answered(content, columns="ab", name="a.csv"):
     }
     reader = Reader.of(signature, ReadingReport())
     source = Source.in_memory(name, content.encode() if isinstance(content, str) else content)
-    rows = np.concatenate([reader.of_table(table).arrays["X"] for table in reader.tables(source)])
+    rows = np.concatenate(
+        [reader.conversion.whole(table, reader.report).arrays["X"] for table in reader.tables(source)]
+    )
     return rows[:, 0].tolist(), "\n".join(reader.report.text())
 
 
