@@ -20,7 +20,7 @@ from polyshare.data.names import is_placeholder
 from polyshare.data.object_rows import ObjectRows, Rows
 from polyshare.data.options import Options
 from polyshare.data.report import Line, ReadingReport, Topic, Unreadable, counted, listed
-from polyshare.data.table import Table, texts
+from polyshare.data.table import Table, check_size, texts
 
 Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json; and the `known` categories
 _EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
@@ -77,6 +77,10 @@ class _Plan:
     notices: dict[Line, None]
     is_one_sample: bool = False  # whether all lines together make one row of the model, such as an image
 
+    @functools.cached_property
+    def width(self) -> int:
+        return sum(map(len, self.columns.values()))
+
 
 @dataclass(frozen=True)
 class Conversion:
@@ -107,10 +111,16 @@ class Conversion:
         if plan.is_one_sample:
             yield self._one_sample(rows, plan, report)
             return
-        size = max(1, cells // sum(map(len, plan.columns.values()))) if cells else len(rows)
+        count = len(rows)
+        size = max(1, cells // plan.width) if cells else count
+        check_size(rows.file, min(size, count) * plan.width, 1)
+        if self.encoding and count <= size:  # as in most requests
+            ((name, columns),) = plan.columns.items()
+            yield Values({name: self._encoder.whole(Reading(rows, columns, report))}, rows, plan.columns)
+            return
         parts = [self._parts(wanted, rows, plan, report, size) for wanted in self.inputs]
         for number, arrays in enumerate(zip(*parts, strict=True)):
-            origin = rows if len(rows) <= size else rows.rows(number * size, (number + 1) * size)
+            origin = rows if count <= size else rows.rows(number * size, (number + 1) * size)
             yield Values(dict(zip(plan.columns, arrays, strict=True)), origin, plan.columns)
 
     def plan(self, rows: Rows) -> _Plan:
@@ -178,7 +188,7 @@ class Conversion:
             return None
         plain = Encoder([{"column": name} for name in names], self.options)
         try:
-            (x,) = plain.batches(Reading(rows, names, ReadingReport()), len(rows))
+            x = plain.whole(Reading(rows, names, ReadingReport()))
         except Unreadable:
             return None
         if not self.takes_as_x(len(names)):
@@ -308,7 +318,7 @@ def only(inputs: Sequence[Input], file: str) -> Input:
 
 def _whole_numbers(encoder: Encoder, reading: Reading, dtype: str) -> np.ndarray:
     """The values of an input of 64 bits. They are read as integers if floats would round them."""
-    (array,) = encoder.batches(reading, len(reading.rows))
+    array = encoder.whole(reading)
     if np.count_nonzero(np.abs(array) >= _EXACT_FLOATS):
         with suppress(ValueError):  # other cells than whole numbers are refused later
             return np.column_stack([texts(reading.table(name).columns[name]).cast(dtype) for name in reading.names])

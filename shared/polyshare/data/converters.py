@@ -2,6 +2,8 @@
 
 A converter is prepared once for a model. `read` then takes any number of rows, from a file or from Python's objects.
 `write` puts some of these rows into X. What `read` returns is far smaller than the features.
+
+Most requests have one row, where each call of numpy costs more than its work. So masks are searched as bytes.
 """
 
 from __future__ import annotations
@@ -53,20 +55,20 @@ class Reading:
         self._decimal_marks = self._decimal_marks or [self.rows.decimal_mark()]
         return replace(self.rows.table(name), decimal_marks=self._decimal_marks)
 
-    def count(self, rows: np.ndarray, name: str, noun: str, detail: str) -> None:
-        """Add a notice about these rows of a column, if there are any."""
-        if len(rows):
-            self.report.count(len(rows), noun, detail, self.rows.where(rows[0], name), (self.rows.file, name))
+    def count(self, marked: bytes, name: str, noun: str, detail: str) -> None:
+        """Add a notice about the rows of a column that are `marked` with 1, if there are any."""
+        if (first := marked.find(True)) >= 0:
+            self.report.count(marked.count(True), noun, detail, self.rows.where(first, name), (self.rows.file, name))
 
-    def count_far(self, rows: np.ndarray, name: str, feature: Mapping[str, Any]) -> None:
+    def count_gaps(self, marked: bytes, name: str, feature: Mapping[str, Any]) -> None:
+        self.count(marked, name, "missing value", ", filled with the training median" if "missing" in feature else "")
+
+    def count_far(self, marked: bytes, name: str, feature: Mapping[str, Any]) -> None:
         """Report the rows of a column whose values are far outside the bounds of its feature."""
         unit = "line" if isinstance(self.rows, Table) and self.rows.separator else "row"
-        found = FarValues(feature["column"], feature["bounds"], self.rows.where(rows[0], name), unit)
+        found = FarValues(feature["column"], feature["bounds"], self.rows.where(marked.index(True), name), unit)
         found = self.report.far_values.setdefault((self.rows.file, name), found)
-        found.add(len(rows), (self.rows.lines[row] for row in rows))
-
-    def count_gaps(self, rows: np.ndarray, name: str, feature: Mapping[str, Any]) -> None:
-        self.count(rows, name, "missing value", ", filled with the training median" if "missing" in feature else "")
+        found.add(marked.count(True), itertools.compress(self.rows.lines, marked))
 
 
 class Converter(Protocol):
@@ -84,7 +86,9 @@ class Numbers:
         self.span = slice(positions[0], positions[-1] + 1)
         self._features, self._options = features, options
         self._pack = struct.Struct(f"{len(features)}d").pack
-        self._lowest, self._highest = np.array(list(map(bounds.limits, features))).T.copy()
+        lowest, highest = zip(*map(bounds.limits, features), strict=True)
+        self._lowest, self._highest = np.array([lowest]), np.array([highest])
+        self._fillings = np.array([[feature.get("missing", np.nan) for feature in features]])
         self._percentages = [at for at, feature in enumerate(features) if feature.get("unit") == "%"]
         codes = (words.missing_numbers(options.for_column(feature["column"])) for feature in features)
         self._codes = [(at, code) for at, own in enumerate(codes) for code in own]
@@ -105,18 +109,14 @@ class Numbers:
         """Fill the gaps among these numbers. Report the gaps, and the values far outside the training's bounds."""
         for at, code in self._codes:
             block[block[:, at] == code, at] = np.nan
-        is_ordinary = (block >= self._lowest) & (block <= self._highest)
-        if np.count_nonzero(is_ordinary) == block.size:
-            return
-        for at in (~is_ordinary.all(axis=0)).nonzero()[0].tolist():
-            feature, name, column = self._features[at], reading.names[self.span.start + at], block[:, at]
-            unusual = (~is_ordinary[:, at]).nonzero()[0]
-            is_gap = np.isnan(column[unusual])
-            gaps = unusual[is_gap]
-            column[gaps] = feature.get("missing", np.nan)
-            reading.count_gaps(gaps, name, feature)
-            if len(gaps) < len(unusual):
-                reading.count_far(unusual[~is_gap], name, feature)
+        is_far = (block < self._lowest) | (block > self._highest)
+        for at, marked in _marked_columns(is_far):
+            reading.count_far(marked, reading.names[self.span.start + at], self._features[at])
+        is_gap = np.isnan(block)
+        if gaps := _marked_columns(is_gap):
+            np.copyto(block, self._fillings, where=is_gap)
+        for at, marked in gaps:
+            reading.count_gaps(marked, reading.names[self.span.start + at], self._features[at])
 
     def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
         x[:, self.span] = values[start : start + len(x)]
@@ -127,24 +127,30 @@ class Numbers:
         packed = bytearray()
         for row in rows.cells:
             try:
-                packed += self._pack(*cells_of(row))
-            except (KeyError, struct.error):
-                packed += self._packed_with_gaps(list(map(row.get, names)), with_texts)
-        block = np.frombuffer(packed).reshape(len(rows), len(names))
-        with_texts.update(at for at in self._percentages if np.any(np.abs(block[:, at]) > 1))  # they lack their unit
+                cells = cells_of(row)
+            except KeyError:
+                cells = tuple(map(row.get, names))
+            try:
+                packed += self._pack(*cells)
+            except struct.error:
+                packed += self._packed_with_gaps(cells, with_texts)
+        block: np.ndarray = np.ndarray((len(rows.cells), len(names)), np.float64, packed)
+        for at in self._percentages:
+            if np.any(np.abs(block[:, at]) > 1):  # these lack their unit
+                with_texts.add(at)
         for at in sorted(with_texts):
             block[:, at] = self._of_table(reading, at, names[at])
         return block
 
-    def _packed_with_gaps(self, cells: list[Any], with_texts: set[int]) -> bytes:
+    def _packed_with_gaps(self, cells: Sequence[Any], with_texts: set[int]) -> bytes:
         """The bytes of a row, with NaN for each cell that is no number. Those that need reading join `with_texts`."""
-        cells = [math.nan if cell is None else cell for cell in cells]
+        nan = math.nan
         try:
-            return self._pack(*cells)
+            return self._pack(*[nan if cell is None else cell for cell in cells])
         except struct.error:
             others = {at for at, cell in enumerate(cells) if not _is_float(cell)}
-        with_texts.update(at for at in others if cells[at] != "")
-        return self._pack(*(math.nan if at in others else cell for at, cell in enumerate(cells)))
+        with_texts.update(at for at in others if cells[at] not in (None, ""))
+        return self._pack(*(nan if at in others else cell for at, cell in enumerate(cells)))
 
     def _of_table(self, reading: Reading, at: int, name: str) -> np.ndarray:
         unit = self._features[at].get("unit", "")
@@ -153,12 +159,11 @@ class Numbers:
 
 
 class Categories:
-    """A column of categories, as the position of each row's category."""
+    """A column of categories, as the category of each different text, and the text of each row."""
 
     def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
         texts = [feature["equals"] for feature in features]
-        self._first, self._positions = positions[0], _index(positions)
-        self._known, self._codes = categories.Categories(texts), np.arange(len(texts))
+        self._positions, self._index, self._known = positions, _index(positions), categories.Categories(texts)
         self._absent = words.missing_texts(options.for_column(features[0]["column"]))
         self._of_gaps = next((code for code, feature in enumerate(features) if feature.get("missing")), _MISSING)
         self._gap_notice = ", in no category"
@@ -167,23 +172,29 @@ class Categories:
         elif lost := sorted(categories.LOST_BY_PANDAS.intersection(texts)):
             self._gap_notice += f" (pandas turns the category {lost[0]!r} into NaN, unless keep_default_na=False)"
 
-    def read(self, reading: Reading) -> np.ndarray:
-        name = reading.names[self._first]
+    def read(self, reading: Reading) -> tuple[list[int], Sequence[int]]:
+        name = reading.names[self._positions[0]]
         texts, rows = texts_of(reading.rows, name)
-        codes = [self._code(words.trimmed(text)) for text in texts]
-        found: np.ndarray = np.array(codes, np.int32)[rows]
+        codes = list(map(self._code, texts))
         if _MISSING in codes:
-            gaps = (found == _MISSING).nonzero()[0]
-            found[gaps] = self._of_gaps
-            reading.count(gaps, name, "missing value", self._gap_notice)
+            reading.count(_marked(codes, _MISSING, rows), name, "missing value", self._gap_notice)
+            codes = [self._of_gaps if code == _MISSING else code for code in codes]
         if categories.UNKNOWN in codes:
-            reading.count((found == categories.UNKNOWN).nonzero()[0], name, "rare or unknown text", ", in no category")
-        return found
+            reading.count(_marked(codes, categories.UNKNOWN, rows), name, "rare or unknown text", ", in no category")
+        return codes, rows
 
-    def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
-        x[:, self._positions] = values[start : start + len(x), np.newaxis] == self._codes
+    def write(self, values: tuple[list[int], Sequence[int]], start: int, x: np.ndarray) -> None:
+        codes, rows = values
+        if len(codes) > 1:
+            found = np.take(codes, rows[start : start + len(x)])
+            x[:, self._index] = found[:, np.newaxis] == np.arange(len(self._positions))
+            return
+        x[:, self._index] = 0
+        if codes[0] >= 0:
+            x[:, self._positions[codes[0]]] = 1
 
-    def _code(self, text: str) -> int:
+    def _code(self, cell: str) -> int:
+        text = words.trimmed(cell)
         if text in self._absent and text not in self._known:
             return _MISSING
         return self._known.position(text)
@@ -201,14 +212,14 @@ class Words:
         rows, name = reading.rows, reading.names[self._first]
         texts = prose.each_text(rows.columns[name]) if isinstance(rows, Table) else map(as_text, rows.column(name))
         found = self._vocabulary.weights(texts)
-        sizes = np.bincount(found.rows, minlength=len(rows))
-        reading.count((sizes == 0).nonzero()[0], name, "text", " without a known word")
+        reading.count(found.empty_rows, name, "text", " without a known word")
         return found
 
     def write(self, values: prose.Weights, start: int, x: np.ndarray) -> None:
-        inside = slice(*values.rows.searchsorted((start, start + len(x))))
+        if len(x) < len(values.empty_rows):
+            values = values.part(start, start + len(x))
         x[:, self._index] = 0
-        x[values.rows[inside] - start, self._positions[values.columns[inside]]] = values.values[inside]
+        x[values.rows, self._positions.take(values.columns)] = values.values
 
 
 class Dates:
@@ -227,7 +238,7 @@ class Dates:
         days = self._of_objects(reading.rows.column(name)) if isinstance(reading.rows, ObjectRows) else None
         if days is None:
             days = moments.times_of(reading.table(name), name, self._features, self._options, reading.report)
-        reading.count_gaps(np.isnan(days).nonzero()[0], name, self._features[0])
+        reading.count_gaps(np.isnan(days).tobytes(), name, self._features[0])
         return days
 
     def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
@@ -304,6 +315,25 @@ def numbers_of(
             f"categories={as_typed(name)} and drop={as_typed(name)}"
         )
     return values
+
+
+def _marked(codes: list[int], code: int, rows: Sequence[int]) -> bytes:
+    """For each row, whether its text has this code."""
+    if len(codes) == 1:
+        return bytes([codes[0] == code]) * len(rows)
+    return np.equal(codes, code).take(rows).tobytes()
+
+
+def _marked_columns(mask: np.ndarray) -> list[tuple[int, bytes]]:
+    """The position and the bytes of each column of a mask that has a true value."""
+    by_column, height = mask.tobytes("F"), len(mask)
+    found = []
+    end = 0
+    while (first := by_column.find(True, end)) >= 0:
+        at = first // height
+        end = (at + 1) * height
+        found.append((at, by_column[end - height : end]))
+    return found
 
 
 def _index(positions: Sequence[int]) -> slice | list[int]:

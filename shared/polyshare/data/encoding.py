@@ -54,21 +54,23 @@ class Encoder:
         """X, with at most `size` rows at a time. The cells are read as those of one table."""
         values = [converter.read(reading) for converter in self._converters]
         count = len(reading.rows)
-        check_size(reading.rows.file, min(size, count) * self._width, 1)
         for start in range(0, count, size):
             x = np.empty((min(size, count - start), self._width), order="F")
             for converter, own in zip(self._converters, values, strict=True):
                 converter.write(own, start, x)
             yield x
 
-    def fill(self, x: np.ndarray, reading: Reading) -> None:
-        """Write all rows to `x`, with only one column in memory besides."""
+    def whole(self, reading: Reading, room: np.ndarray | None = None) -> np.ndarray:
+        """X of all rows, with only one column in memory besides. `room` is an array to use as X."""
+        if len(self._converters) == 1 and isinstance(only := self._converters[0], converters.Numbers):
+            return only.read(reading, room)
+        x = np.empty((len(reading.rows), self._width), order="F") if room is None else room
         for converter in self._converters:
             if isinstance(converter, converters.Numbers):
-                values = converter.read(reading, x[:, converter.span])
+                converter.write(converter.read(reading, x[:, converter.span]), 0, x)
             else:
-                values = converter.read(reading)
-            converter.write(values, 0, x)
+                converter.write(converter.read(reading), 0, x)
+        return x
 
     def complete(self, x: np.ndarray, reading: Reading) -> None:
         """Treat the numbers in an X that the caller has made like those in a table."""
@@ -90,10 +92,8 @@ def apply(
     `known` has the columns that were read as numbers already; `room` is an array to use as X.
     """
     check_size(table.file, len(table) * len(encoding), 1)
-    x = np.empty((len(table), len(encoding)), order="F") if room is None else room
     unbounded = [{key: value for key, value in feature.items() if key != "bounds"} for feature in encoding]
-    Encoder(unbounded, options).fill(x, Reading(table, names_in(table, encoding), report, known))
-    return x
+    return Encoder(unbounded, options).whole(Reading(table, names_in(table, encoding), report, known), room)
 
 
 def names_in(table: Table, encoding: Encoding) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -201,7 +202,7 @@ def first_nan(arrays: Iterable[np.ndarray]) -> int | None:
     """The first row in which an array has NaN."""
     first = None
     for array in arrays:
-        if array.dtype.kind == "f" and np.count_nonzero(gaps := np.isnan(array)):
-            row = int(np.nonzero(np.atleast_1d(gaps))[0][0])
+        if array.dtype.kind == "f" and (at := np.isnan(array).tobytes().find(True)) >= 0:
+            row = at // math.prod(array.shape[1:])
             first = row if first is None else min(first, row)
     return first

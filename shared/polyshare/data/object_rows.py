@@ -13,7 +13,7 @@ import math
 import uuid
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, cast
 
 import numpy as np
 import pyarrow as pa
@@ -42,8 +42,10 @@ class ObjectRows:
     @classmethod
     def of(cls, file: str, cells: Sequence[dict[str, Any]]) -> ObjectRows:
         """The names are in the order of the longest row. Those that it lacks come first, as in a JSON file."""
+        if len(cells) == 1:
+            return cls(file, tuple(cells[0]), cells)
         longest = max(cells, key=len)
-        if len(cells) == 1 or len(set().union(*cells)) == len(longest):
+        if len(set().union(*cells)) == len(longest):
             return cls(file, tuple(longest), cells)
         others = [name for name in dict.fromkeys(itertools.chain(*cells)) if name not in longest]
         return cls(file, (*others, *longest), cells)
@@ -69,11 +71,13 @@ class ObjectRows:
 
     def column(self, name: str) -> list[Any]:
         """The cells of a column, with None for each missing one. Raises Unreadable if a table can't hold a cell."""
-        found = [row.get(name) for row in self.cells]
-        for row, cell in enumerate(found):
+        found = []
+        for row in self.cells:
+            cell = row.get(name)
             if problem := _problem(cell):
-                raise Unreadable(f"{self.where(row, name)} {problem}")
-        return [None if _is_nan(cell) else cell for cell in found]
+                raise Unreadable(f"{self.where(len(found), name)} {problem}")
+            found.append(None if _is_nan(cell) else cell)
+        return found
 
     def has_empty_text(self, column: str) -> np.ndarray:
         """For each row, whether it has an empty text in this column, as opposed to a missing value."""
@@ -101,14 +105,14 @@ class ObjectRows:
 Rows: TypeAlias = Table | ObjectRows
 
 
-def texts_of(rows: Rows, name: str) -> tuple[list[str], np.ndarray]:
+def texts_of(rows: Rows, name: str) -> tuple[list[str], Sequence[int]]:
     """The different texts of a column, and for each row the position of its text. A missing value is empty."""
     if isinstance(rows, Table):
         values, codes = distinct(rows.columns[name])
-        return values.to_pylist(), codes
+        return values.to_pylist(), cast(Sequence[int], codes)
     positions: dict[str, int] = {}
     found = [positions.setdefault(as_text(cell), len(positions)) for cell in rows.column(name)]
-    return list(positions), np.array(found)
+    return list(positions), found
 
 
 def _is_nan(cell: object) -> bool:

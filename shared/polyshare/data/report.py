@@ -10,7 +10,7 @@ import enum
 import itertools
 import re
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -106,7 +106,7 @@ class ReadingReport:
     far_values: dict[tuple[str, str], FarValues] = field(default_factory=dict)  # by file and column
 
     def add(self, topic: Topic, text: str) -> None:
-        self.lines[Line(topic, " ".join(_encodable(text).split()))] = None
+        self.lines[_line(topic, text)] = None
 
     def notice(self, text: str) -> None:
         self.add(Topic.NOTICE, text)
@@ -116,27 +116,23 @@ class ReadingReport:
 
     def count(self, count: int, noun: str, detail: str, place: str, about: object) -> None:
         """Add a notice such as `3 missing values; first in …`. `about` identifies its subject, such as a column."""
-        self.notice(f"{counted(count, noun)}{detail}; first in {place}")
+        self.lines[_counting_line(count, noun, detail, place)] = None
 
     def texts(self, topic: Topic) -> list[str]:
         return [line.text for line in self._all_lines() if line.topic == topic]
 
     def text(self, most: int = 15) -> list[str]:
         """Lines `topic: text`, at most `most` per topic. Warnings come last."""
-        by_topic: dict[str, list[str]] = {}
-        for topic, text in self._all_lines():
-            by_topic.setdefault(topic, []).append(text)
-        found = []
-        for topic in sorted(by_topic, key=_TOPICS.index):
-            texts = by_topic[topic]
-            found += [f"{topic}: {text}" for text in texts[:most]]
-            if len(texts) > most:
-                found.append(f"{topic}: and {len(texts) - most:,} more")
-        return found
+        lines = self._all_lines()
+        if len(lines) > 1:
+            lines = _abridged(lines, most)
+        return [f"{topic}: {text}" for topic, text in lines]
 
-    def _all_lines(self) -> list[Line]:
+    def _all_lines(self) -> Collection[Line]:
         """Far values come first, so that many other notices don't hide them."""
-        return [*(Line(Topic.NOTICE, _encodable(str(far))) for far in self.far_values.values()), *self.lines]
+        if not self.far_values:
+            return self.lines
+        return [*(_line(Topic.NOTICE, str(far)) for far in self.far_values.values()), *self.lines]
 
 
 @dataclass
@@ -149,8 +145,31 @@ class Totals(ReadingReport):
         if earlier := self._counts.get((noun, about)):
             count, place = count + earlier[0], earlier[1]
             self.lines.pop(earlier[2], None)
-        super().count(count, noun, detail, place, about)
-        self._counts[noun, about] = count, place, next(reversed(self.lines))
+        line = _counting_line(count, noun, detail, place)
+        self.lines[line] = None
+        self._counts[noun, about] = count, place, line
+
+
+def _line(topic: Topic, text: str) -> Line:
+    is_clean = text.isprintable() and "  " not in text  # a lone surrogate is not printable
+    return Line(topic, text.strip() if is_clean else " ".join(_encodable(text).split()))
+
+
+def _counting_line(count: int, noun: str, detail: str, place: str) -> Line:
+    return _line(Topic.NOTICE, f"{counted(count, noun)}{detail}; first in {place}")
+
+
+def _abridged(lines: Collection[Line], most: int) -> list[Line]:
+    """The lines in the order of their topics, with at most `most` of each topic."""
+    by_topic: dict[str, list[Line]] = {}
+    for line in lines:
+        by_topic.setdefault(line.topic, []).append(line)
+    found = []
+    for topic in sorted(by_topic, key=_TOPICS.index):
+        found += by_topic[topic][:most]
+        if (further := len(by_topic[topic]) - most) > 0:
+            found.append(Line(topic, f"and {further:,} more"))
+    return found
 
 
 def listed(items: Iterable[object], most: int = 8) -> str:

@@ -141,6 +141,8 @@ def columns_of(rows: Iterable[Row], width: int) -> tuple[list[Cells], np.ndarray
 
 def as_text(value: object) -> str:
     """A typed value as a clean text file has it."""
+    if type(value) is str:
+        return value
     if isinstance(value, datetime.datetime):
         return value.isoformat(" ").removesuffix(" 00:00:00")
     if isinstance(value, float):

@@ -39,7 +39,7 @@ def read(reading: Reading, name: str, rule: Rule, known: Collection[str], option
     if rule:
         spellings = {**spellings, **dict.fromkeys(options.missing or (), "")}
     texts = _in_trained_types([spellings.get(text, text) for text in texts], known)
-    found: np.ndarray = np.array(texts, dtype=object)[codes]
+    found: np.ndarray = np.array(texts, dtype=object).take(codes)
     if rule.get("empty"):
         found[rows.has_empty_text(name)] = rule["empty"]
     return found

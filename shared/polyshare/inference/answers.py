@@ -92,7 +92,7 @@ class Answers:
         return [(f"{name}_{end}", column) for end, column in zip(ends, flat, strict=True)]
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(slots=True, eq=False)
 class Batch:
     """The outputs for some rows of an input, and where these rows are from."""
 
@@ -127,6 +127,6 @@ def _padded(arrays: list[np.ndarray]) -> list[np.ndarray]:
 
 
 def _json_values(array: np.ndarray) -> Any:
-    if array.dtype.kind == "f" and np.count_nonzero(is_finite := np.isfinite(array)) < array.size:
+    if array.dtype.kind == "f" and False in (is_finite := np.isfinite(array)).tobytes():
         return np.where(is_finite, array.astype(object), np.array(None)).tolist()
     return array.tolist()

@@ -97,7 +97,8 @@ class Network:
                 if name in feed:
                     raise Refused(f"input {name!r} is given twice")
                 feed[name] = self._fitted(values, name)
-        if missing := [name for name in self.inputs if name not in feed]:
+        if len(feed) < len(self.inputs):
+            missing = [name for name in self.inputs if name not in feed]
             raise Refused(f"nothing is given for input {', '.join(missing)}: {describe(self.inputs.values())}")
         if self._rules.get("refuses_nan") and (row := first_nan(feed.values())) is not None:
             raise Refused(f"{_gap(parts, feed, row)} has no value, and this model needs one")

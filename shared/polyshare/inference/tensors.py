@@ -11,7 +11,8 @@ import numpy as np
 from polyshare.data.report import Refused
 
 _NUMPY_NAMES = {"float": "float32", "double": "float64"}  # numpy and ONNX have the same names for the other types
-_NUMBERS = ("float16", "float32", "float64", "bool", *(f"{u}int{bits}" for u in ("", "u") for bits in (8, 16, 32, 64)))
+_WHOLE_NUMBERS = frozenset(("bool", *(f"{sign}int{bits}" for sign in ("", "u") for bits in (8, 16, 32, 64))))
+_NUMBERS = _WHOLE_NUMBERS | {"float16", "float32", "float64"}
 
 
 class Tensor(NamedTuple):
@@ -68,7 +69,7 @@ def _is_row(shape: Sequence[int], wanted: Sequence[int]) -> bool:
 
 def first_misfit(array: np.ndarray, dtype: str) -> int | None:
     """The flat position of the first number that a type of whole numbers can't hold."""
-    if array.dtype.kind not in "fiu" or dtype not in _NUMBERS or dtype.startswith("float") or array.dtype == dtype:
+    if dtype not in _WHOLE_NUMBERS or array.dtype.kind not in "fiu" or array.dtype == dtype:
         return None
     with np.errstate(all="ignore"):
         differs = array.astype(dtype) != array

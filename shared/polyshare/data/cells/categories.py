@@ -26,7 +26,7 @@ class Categories:
     def __init__(self, known: Sequence[str]) -> None:
         self._exact = {text: position for position, text in enumerate(known)}
         self._by_spelling = _positions(known, words.fold)
-        self._by_value = _positions(known, _value)
+        self._by_value = _positions(known, _value)  # empty if all are words
 
     def __contains__(self, text: str) -> bool:
         return text in self._exact
@@ -43,7 +43,7 @@ class Categories:
 
         pandas reads 007 as 7, and as 7.0 if the column has a gap. But no program writes 1.10 for 1.1.
         """
-        value = _value(text)
+        value = _value(text) if self._by_value else None
         if value not in self._by_value:
             return UNKNOWN
         if isinstance(value, decimal.Decimal) and text not in _written_by_programs(value):

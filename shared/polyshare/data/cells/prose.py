@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import functools
+import math
 import re
 import unicodedata
 from array import array
-from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
@@ -46,6 +47,11 @@ class Weights:
     rows: np.ndarray
     columns: np.ndarray
     values: np.ndarray
+    empty_rows: bytes = b""  # for each row, whether it has no entry
+
+    def part(self, start: int, stop: int) -> Weights:
+        inside = slice(*self.rows.searchsorted((start, stop)))
+        return Weights(self.rows[inside] - start, self.columns[inside], self.values[inside])
 
 
 class Vocabulary:
@@ -53,21 +59,32 @@ class Vocabulary:
 
     def __init__(self, known: Sequence[str], idf: Sequence[float]) -> None:
         self._positions = {word: position for position, word in enumerate(known)}
-        self._idf = np.array(idf)
+        self._idf = idf
 
     def weights(self, cells: Iterable[str]) -> Weights:
         """(1 + the logarithm of its count) × `idf` for each word of a row, scaled so that the row has the length 1."""
-        rows, columns, counts = array("q"), array("q"), array("q")
+        rows, columns, values, empty_rows = array("q"), array("q"), array("d"), bytearray()
         for row, text in enumerate(cells):
-            counted = Counter(map(self._positions.get, words(text)))
-            found = sorted(position for position in counted if position is not None)
-            rows.extend([row] * len(found))
-            columns.extend(found)
-            counts.extend(map(counted.__getitem__, found))
-        in_rows, in_columns = np.asarray(rows), np.asarray(columns)
-        values = (1 + np.log(counts)) * self._idf[in_columns]
-        lengths = np.sqrt(np.bincount(in_rows, values**2))
-        return Weights(in_rows, in_columns, values / lengths[in_rows])
+            found = sorted([self._positions[word] for word in words(text) if word in self._positions])
+            counts = dict.fromkeys(found, 0)
+            for position in found:
+                counts[position] += 1
+            weights = [_frequency(count) * self._idf[position] for position, count in counts.items()]
+            squares = 0.0
+            for weight in weights:  # `sum` rounds differently from Python 3.12 on
+                squares += weight * weight
+            length = math.sqrt(squares) or math.nan
+            rows.extend([row] * len(counts))
+            columns.extend(counts)
+            values.extend([weight / length for weight in weights])
+            empty_rows.append(not counts)
+        in_rows, in_columns = np.frombuffer(rows, np.int64), np.frombuffer(columns, np.int64)
+        return Weights(in_rows, in_columns, np.frombuffer(values), bytes(empty_rows))
+
+
+@functools.lru_cache(1024)
+def _frequency(count: int) -> float:
+    return float(1 + np.log(count))
 
 
 def words(text: str) -> list[str]:
