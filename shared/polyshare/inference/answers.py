@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -43,9 +44,11 @@ class Answers:
         """
         if not self.has_rows:
             return [{name: _json_values(array) for name, array in self.outputs.items()}]
-        names = self._names()
-        columns = [self._cells(self.outputs[name]) for name in names]
-        return [dict(zip(names, row, strict=True)) for row in zip(*columns, strict=True)]
+        found: list[dict[str, Any]] = [{} for _ in range(len(next(iter(self.outputs.values()))))]
+        for name in self._names():
+            for record, cell in zip(found, self._cells(self.outputs[name]), strict=True):
+                record[name] = cell
+        return found
 
     def columns(self) -> dict[str, np.ndarray]:
         """Flat columns, such as label, probabilities_no and probabilities_yes. Raises Refused if there is no table."""
@@ -65,13 +68,14 @@ class Answers:
 
         return pandas.DataFrame(self.columns(), index=self.index)
 
-    def _names(self) -> list[str]:
-        return sorted(self.outputs, key=lambda name: name != "label")
+    def _names(self) -> Iterable[str]:
+        """The label comes first."""
+        return {"label": None, **self.outputs} if "label" in self.outputs else self.outputs
 
     def _value_names(self, width: int) -> list[str] | None:
         """The names of an output's values, if there is one value for each class, or for each target."""
-        names = list(map(str, self.classes or self.targets))
-        return names if len(names) == len(set(names)) == width else None
+        names = _as_names(*(self.classes or self.targets))
+        return names if len(names) == width else None
 
     def _cells(self, output: np.ndarray) -> list[Any]:
         """The JSON value of an output in each row."""
@@ -116,6 +120,13 @@ def unused_name(name: str, used: Iterable[str]) -> str:
     while name in used:
         name += "_"
     return name
+
+
+@functools.lru_cache(64, typed=True)
+def _as_names(*values: object) -> list[str]:
+    """The values as texts; none of them if two would be the same."""
+    names = list(map(str, values))
+    return names if len(set(names)) == len(names) else []
 
 
 def _padded(arrays: list[np.ndarray]) -> list[np.ndarray]:

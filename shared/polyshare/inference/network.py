@@ -255,5 +255,4 @@ def _as_array(output: Any) -> np.ndarray:
         return np.fromiter(items, object, len(items))
     if output.dtype != object:
         return output
-    longest = max(map(len, output.ravel().tolist()), default=0)  # numpy takes far longer to find it
-    return output.astype(f"U{longest or 1}")
+    return np.array(output.tolist(), str).reshape(output.shape)  # `astype` takes far longer
