@@ -18,6 +18,8 @@ A wave is `sin` or `cos` of the `hour`, `weekday` or `month`, each counted from 
 A new kind of feature gets a new key, so that stored models keep their features, and older readers refuse its cells.
 
 The `order` of a date's feature, such as "dmy", is that of the training data. It decides where a file's cells don't.
+Its `zone` or `offsets` are the local time of the training (polyshare.data.cells.zones). A feature of numbers can have
+the `bounds` of the training's values (polyshare.data.bounds).
 """
 
 from __future__ import annotations

@@ -63,7 +63,7 @@ class Refused(ValueError):
     """A model can't answer this input. The message says where, why, and what to do."""
 
     def __str__(self) -> str:
-        return _encodable(super().__str__())
+        return encodable(super().__str__())
 
 
 class Unreadable(Refused):
@@ -152,7 +152,7 @@ class Totals(ReadingReport):
 
 def _line(topic: Topic, text: str) -> Line:
     is_clean = text.isprintable() and "  " not in text  # a lone surrogate is not printable
-    return Line(topic, text.strip() if is_clean else " ".join(_encodable(text).split()))
+    return Line(topic, text.strip() if is_clean else " ".join(encodable(text).split()))
 
 
 def _counting_line(count: int, noun: str, detail: str, place: str) -> Line:
@@ -203,6 +203,6 @@ def counted(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def _encodable(text: str) -> str:
+def encodable(text: str) -> str:
     """The text with lone surrogates escaped. Names in JSON can have them, and UTF-8 can't."""
     return text.encode(errors="backslashreplace").decode()

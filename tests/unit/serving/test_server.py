@@ -265,3 +265,8 @@ def test_openapi_document_is_valid_and_has_the_columns(model):
     validate(document)
     rows = document["paths"]["/predict"]["post"]["requestBody"]["content"]["application/json"]["schema"]
     assert rows["items"]["required"] == list(ROWS[0])
+
+
+def test_labels_of_the_rows_come_back(model):
+    found = call(model, "/predict", json={"parcel 9": ROWS[0], "parcel 4": ROWS[1]}).json()
+    assert (found["index"], labels(found)) == (["parcel 9", "parcel 4"], LABELS[:2])

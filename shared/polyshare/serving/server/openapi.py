@@ -19,6 +19,7 @@ _ANSWER = {
         "contract": _TEXT | {"description": "Its contract on the ledger."},
         "translation": _TEXT | {"description": "The contract of its ONNX translation."},
         "predictions": {"type": "array", "items": _OBJECT, "description": "One for each row."},
+        "index": {"type": "array", "description": "The labels of the rows, if the body has some."},
         "notices": {"type": "array", "items": _TEXT, "description": "How the rows were read."},
     },
 }

@@ -13,6 +13,7 @@ from cloudevents.sdk.converters import is_binary
 from starlette.responses import Response
 
 from polyshare import events
+from polyshare.data.report import encodable
 from polyshare.errors import Invalid
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
@@ -70,7 +71,10 @@ def _identity(model: Model) -> dict[str, Any]:
 
 def _document(model: Model, answers: Answers) -> dict[str, Any]:
     notices = [for_http(notice) for notice in answers.notices]
-    return _identity(model) | {"predictions": answers.records(), "notices": notices}
+    document = _identity(model) | {"predictions": answers.records(), "notices": notices}
+    if answers.index is not None:
+        document["index"] = [label if type(label) is int else encodable(str(label)) for label in answers.index]
+    return document
 
 
 def _answer_event(call: ModelCall) -> Response:
