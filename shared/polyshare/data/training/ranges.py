@@ -1,14 +1,24 @@
-"""Records the bounds of the training rows on the features of numbers."""
+"""Records the bounds of the training rows on the features of numbers.
+
+Everybody who can read a model sees its bounds. So they leave out the most extreme values, and are rounded.
+"""
 
 from __future__ import annotations
 
+import math
+from decimal import ROUND_CEILING, ROUND_FLOOR, Decimal
+
 import numpy as np
 
-from polyshare.data import bounds, encoding
+from polyshare.data import encoding
 from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.training import codes, time_column
 
 _MAX_ROWS = 100_000  # evenly spaced rows that show the bounds
+_MIN_VALUES = 10  # fewer values show no range, and each of them is an extreme
+_MIN_TRIMMED = 2  # values that are left out at each end, but at most one in _MIN_VALUES
+_VALUES_PER_TRIMMED = 200
+_LEAST_WIDTH = Decimal("0.001")  # as a share of the bounds' size; a narrower range can consist of rounding errors
 _MAX_CODE_SHARE = 0.1  # a code such as 999 in more of the rows is an ordinary value for the model
 
 
@@ -24,7 +34,7 @@ def _bounded(feature: Feature, column: np.ndarray) -> Feature:
     values = column[np.isfinite(column)]
     if not len(values) or time_column.keeps_growing(values, feature["column"]):
         return feature
-    found = bounds.of(_without_rare_codes(values))
+    found = _bounds(_without_rare_codes(values))
     if found is None:
         return feature
     both = [*found, *feature.get("bounds", ())]
@@ -38,3 +48,27 @@ def _without_rare_codes(values: np.ndarray) -> np.ndarray:
         if is_code.mean() <= _MAX_CODE_SHARE:
             values = values[~is_code]
     return values
+
+
+def _bounds(values: np.ndarray) -> list[float] | None:
+    """The bounds of a column's finite values; None if there are too few."""
+    if len(values) < _MIN_VALUES:
+        return None
+    ordered = np.sort(values)
+    # In a column that is mostly zero, the other values are not extremes.
+    varying = int(np.count_nonzero(ordered != ordered[len(ordered) // 2]))
+    trimmed = max(_MIN_TRIMMED, varying // _VALUES_PER_TRIMMED)
+    trimmed = min(trimmed, len(ordered) // _MIN_VALUES)
+    low, high = Decimal(str(ordered[trimmed])), Decimal(str(ordered[-1 - trimmed]))
+    size = max(abs(low), abs(high))
+    width = size if low == high else max(high - low, _LEAST_WIDTH * size)
+    found = [_rounded(low, width, ROUND_FLOOR), _rounded(high, width, ROUND_CEILING)]
+    return found if all(map(math.isfinite, found)) else None
+
+
+def _rounded(bound: Decimal, width: Decimal, direction: str) -> float:
+    """A bound rounded at the first digit of the width, or at its own first digit if it is smaller."""
+    if not bound:
+        return 0.0
+    step = Decimal(1).scaleb(min(abs(bound), width).adjusted())
+    return float(bound.quantize(step, direction))
