@@ -74,7 +74,7 @@ def encode(dataset: Dataset, *, classifies: bool, fill: bool, sparse: bool = Fal
 def save(signature: dict[str, Any], metrics: dict[str, float], rows: Encoded, dtype: str) -> None:
     """Write the report, metrics.json, and signature.json with the input X of this `dtype`. Prints the metrics."""
     _save_report(rows.report)
-    described = {"name": "X", "dtype": dtype, "shape": [None, *rows.train.x.shape[1:]], "range": _ranges(rows.train.x)}
+    described = {"name": "X", "dtype": dtype, "shape": [None, *rows.train.x.shape[1:]], "range": _public_ranges(rows)}
     signature = {**signature, "inputs": [described], **rows.rules}
     for path, document in (("model/signature.json", signature), ("output/metrics.json", metrics)):
         (ROOT / path).write_text(json.dumps(document, sort_keys=True, indent=1) + "\n", "utf-8")
@@ -135,6 +135,14 @@ def _save_report(report: ReadingReport) -> None:
     for line in lines:
         if line not in printed:
             print(line)
+
+
+def _public_ranges(rows: Encoded) -> Any:
+    """The range of each feature for the model's readers. Its bounds, if it has any, hide its extreme values."""
+    found = _ranges(rows.train.x)
+    for at, feature in enumerate(rows.rules.get("encoding", ())):
+        found[at] = feature.get("bounds", found[at])
+    return found
 
 
 def _ranges(x: Any) -> Any:
