@@ -56,7 +56,11 @@ def test_run_answers_as_predict_does(seed, booster, tmp_path):
             found = [float(rows[at][f"probabilities_{label}"]) for at in kept]
             np.testing.assert_allclose(found, np.array(shares)[kept], atol=1e-5, err_msg=suffix)
     frame = pd.read_parquet(tmp_path / "fresh.parquet")
-    assert list(map(str, OnnxModel(str(made.model)).predict(frame)["label"])) == expected["labels"]
+    model = OnnxModel(str(made.model))
+    assert list(map(str, model.predict(frame)["label"])) == expected["labels"]
+    if not booster:
+        without_zone = frame.assign(local_days=frame["local_days"].dt.tz_localize(None))
+        assert model.predict(without_zone).equals(model.predict(frame))
 
 
 @pytest.mark.exhaustive

@@ -82,6 +82,12 @@ class Categories:
             return "bool"
         return "int64" if all(isinstance(one, numbers.Integral) for one in self.known) else None
 
+    @cached_property
+    def zone(self) -> str:
+        """The name or the offset of the dates' time zone; empty unless they all have the same one."""
+        found = set(map(_zone_of, self.known))
+        return found.pop() if len(found) == 1 else ""
+
     def text(self, value: Any) -> str:
         """A value as the ONNX file takes it. Dates have the form of ISO 8601, in UTC if they have a time zone."""
         if is_missing(value):
@@ -150,3 +156,11 @@ def _is_number(value: Any) -> bool:
     if isinstance(value, numbers.Integral) and not is_duration(value):
         return abs(int(value)) <= _LARGEST_EXACT
     return isinstance(value, float | np.floating | np.bool_ | decimal.Decimal)
+
+
+def _zone_of(value: Any) -> str:
+    """Europe/Vienna or +0100; empty for a value without a zone."""
+    if getattr(value, "tzinfo", None) is None:
+        return ""
+    name = getattr(value.tzinfo, "key", None) or getattr(value.tzinfo, "zone", None)  # of zoneinfo, of pytz
+    return str(name) if name not in (None, "UTC") else f"{value:%z}"

@@ -85,6 +85,8 @@ def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
         rule: dict[str, Any] = {"column": one.name} if one.name and not one.is_separate else {}
         if one.values.are_dates:
             rule["dates"] = True
+            if one.values.zone:
+                rule["zone"] = one.values.zone
         elif one.values.known:
             rule |= {"spellings": one.values.spellings(), "empty": one.values.text("")}
         rules.setdefault(one.input["name"], []).append(rule)

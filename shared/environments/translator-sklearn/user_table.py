@@ -67,7 +67,11 @@ def _texts(values: Any, known: Categories) -> np.ndarray:
 
 def _dates(values: Any, known: Categories, ours: np.ndarray) -> np.ndarray:
     try:
-        return _texts(pd.to_datetime(values, format="ISO8601", utc=True), known)
+        moments = [pd.to_datetime(value, format="ISO8601") for value in values]
+        if known.zone:
+            local = known.known[0].tzinfo
+            moments = [moment if pd.isna(moment) or moment.tzinfo else moment.tz_localize(local) for moment in moments]
+        return _texts(moments, known)
     except (ValueError, TypeError):
         return ours
 

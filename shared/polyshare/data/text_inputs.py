@@ -6,6 +6,7 @@
 | `spellings` | the text for some cells of files without types, such as "" (a missing value) for NA |
 | `empty` | the text for an empty text of Parquet or JSON, where it differs from a missing value |
 | `dates` | the cells are dates: the model takes them as 2024-01-31 or 2024-01-31 14:30:00, in UTC |
+| `zone` | of the model's own dates, such as Europe/Vienna or +0100; a cell without a zone is in this one |
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data.cells import categories, moments, words
+from polyshare.data.cells import categories, moments, words, zones
 from polyshare.data.converters import Reading
 from polyshare.data.object_rows import texts_of
 from polyshare.data.options import Options
@@ -32,7 +33,7 @@ def read(reading: Reading, name: str, rule: Rule, known: Collection[str], option
     """The texts of a column, as an array of objects. `known` are some of its categories. Raises Unreadable."""
     rows, options = reading.rows, options.for_column(name)
     if rule.get("dates"):
-        return _dates(reading.table(name), name, options, reading.report)
+        return _dates(reading.table(name), name, rule, options, reading.report)
     texts, codes = texts_of(rows, name)
     has_types = not isinstance(rows, Table) or rows.empty_texts is not None
     spellings = {} if has_types else rule.get("spellings", {})
@@ -55,30 +56,58 @@ def _in_trained_types(texts: list[str], known: Collection[str]) -> list[str]:
     return [text if text in known or at == categories.UNKNOWN else names[at] for text, at in pairs]
 
 
-def _dates(table: Table, name: str, options: Options, report: ReadingReport) -> np.ndarray:
+def _dates(table: Table, name: str, rule: Rule, options: Options, report: ReadingReport) -> np.ndarray:
     cells, codes = words.read(table.columns[name])
-    absent = words.missing_values(options)
-    standard = ["" if cell.lower() in absent else _of_iso(cell) for cell in cells]
-    if None not in standard:
-        return np.array(standard, dtype=object).take(codes)
-    for at, cell in enumerate(cells):
-        if _TIME_OF_DAY.search(cell) and standard[at] is None:
-            where = table.where(int(np.argmax(codes == at)), name)
-            raise Unreadable(f"{where} has a time of day in an unknown form: write it as 2024-01-31 14:30:00")
+    found = _moments(table, name, cells, codes, options, report)
+    local = zones.of_text(rule.get("zone", "+00:00"))
+    if local is None:
+        raise Unreadable(f"this machine doesn't know the model's zone {rule['zone']}: install the package tzdata")
+    has_zone = np.array([moment is not None and moment.tzinfo is not None for moment in found], bool)
+    if "zone" not in rule and len(rows := np.flatnonzero(has_zone[codes])):
+        detail = " with a zone, counted in UTC, because the model records no zone"
+        report.count(len(rows), "time", detail, table.where(rows[0], name), (table.file, name))
     try:
-        days = moments.days_of(table, name, None, options, report).astype("datetime64[D]")
+        texts = ["" if moment is None else _in_utc(moment, local) for moment in found]
+    except OverflowError as error:
+        raise Unreadable(f"column {name!r} of {table.file} has a time beyond the years 1 to 9999 in UTC") from error
+    return np.array(texts, dtype=object).take(codes)
+
+
+def _moments(
+    table: Table, name: str, cells: list[str], codes: np.ndarray, options: Options, report: ReadingReport
+) -> list[datetime.datetime | None]:
+    """The moment of each of a column's different `cells`; None for a missing value."""
+    absent = words.missing_values(options)
+    found = [None if cell.lower() in absent else _of_iso(cell) for cell in cells]
+    others = [at for at, cell in enumerate(cells) if found[at] is None and cell.lower() not in absent]
+    if not others:
+        return found
+    first_rows = np.unique(codes, return_index=True)[1]
+    for at in others:
+        if _TIME_OF_DAY.search(cells[at]):
+            where = table.where(first_rows[at], name)
+            raise Unreadable(
+                f"{where} has a time of day in an unknown form: write it as 2024-01-31 14:30:00, or with its zone as "
+                "2024-01-31 14:30:00+01:00"
+            )
+    try:
+        days = moments.days_of(table, name, None, options, report)
     except Unreadable as error:  # `translate` has no --param, and Parquet stores periods as numbers
         raise Unreadable(f"{error}. Without parameters, save the column as texts such as 2024-01-31") from error
-    texts = [standard[code] or str(day).replace("NaT", "") for code, day in zip(codes, days, strict=True)]
-    return np.array(texts, dtype=object)
+    for at in others:
+        found[at] = days[first_rows[at]].astype("datetime64[D]").astype("datetime64[s]").item()
+    return found
 
 
-def _of_iso(cell: str) -> str | None:
-    """The model's form of a date in ISO 8601; None for other texts."""
+def _of_iso(cell: str) -> datetime.datetime | None:
+    """A date in ISO 8601; None for other texts."""
     try:
-        moment = datetime.datetime.fromisoformat(cell)
-        if moment.tzinfo:
-            moment = moment.astimezone(datetime.UTC).replace(tzinfo=None)
-    except (ValueError, OverflowError):
+        return datetime.datetime.fromisoformat(cell)
+    except ValueError:
         return None
-    return moment.isoformat(" ").removesuffix(" 00:00:00")
+
+
+def _in_utc(moment: datetime.datetime, local: datetime.tzinfo) -> str:
+    """The model's form of a moment."""
+    instant = moment if moment.tzinfo else moment.replace(tzinfo=local)
+    return instant.astimezone(datetime.UTC).replace(tzinfo=None).isoformat(" ").removesuffix(" 00:00:00")

@@ -114,6 +114,7 @@ class TextRule(msgspec.Struct, frozen=True, omit_defaults=True):
     spellings: dict[str, str] = {}  # the text for some cells of files without types; "" is a missing value
     empty: str = ""  # the text for an empty text of a file with types
     dates: bool = False
+    zone: str = ""  # of the dates that the model knows, such as Europe/Vienna or +0100
 
 
 class Reading(msgspec.Struct, frozen=True):

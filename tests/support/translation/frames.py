@@ -48,6 +48,7 @@ CATEGORIES = {
     "days": (DAYS, "datetime64[ns]", [pd.NaT]),
     "times": (TIMES, "datetime64[us]", [pd.NaT]),
     "zoned_times": (TIMES.tz_localize(datetime.UTC), "datetime64[us, UTC]", []),
+    "local_days": (DAYS.tz_localize("Europe/Vienna"), "datetime64[us, Europe/Vienna]", []),
     "date_objects": (DAYS.date, object, [None]),
 }
 NUMBERS = {"floats": (float, np.nan), "nullable_floats": ("Float64", pd.NA), "float_objects": (object, None)}

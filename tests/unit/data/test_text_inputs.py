@@ -44,6 +44,22 @@ def test_dates_get_one_spelling(tmp_path):
     assert read(tmp_path, "a.parquet", frame, DATES) == ["2024-03-14", ""]
 
 
+@pytest.mark.parametrize("zone", ["Europe/Vienna", "+0100"])
+def test_date_without_a_zone_is_in_the_zone_of_the_model(zone, tmp_path):
+    cells = "a,b\n2024-03-14,1\n14.3.2024,2\n2024-03-13T23:00Z,3\n2024-03-13 18:00-05:00,4\n"
+    assert read(tmp_path, "a.csv", cells, {**DATES, "zone": zone}) == ["2024-03-13 23:00:00"] * 4
+
+
+def test_model_without_a_zone_says_that_it_counts_utc():
+    signature = {"inputs": [{"name": "a", "dtype": "string", "shape": [None, 1]}], "texts": {"a": [DATES]}}
+    reader = Reader.of(signature, ReadingReport())
+    reader.read(Source.in_memory("a.csv", b"a\n2024-03-14\n2024-03-14 01:30+01:00\n"))
+    assert reader.report.text() == [
+        "notice: 1 time with a zone, counted in UTC, because the model records no zone; "
+        "first in a.csv, line 3, column 'a'"
+    ]
+
+
 @pytest.mark.parametrize(
     ("cell", "message"), [("soon", "is not a date"), ("14.3.2024 9:30", "time of day"), ("3/4/2024", "ambiguous")]
 )

@@ -49,11 +49,15 @@ DAY = 24 * 60  # minutes
 
 @dataclass(frozen=True)
 class Stated:
-    """The zone of a cell. It can't be resolved if it has neither an `offset` nor a `name`."""
+    """The zone of a cell."""
 
     text: str  # as the cell has it
     offset: float = np.nan  # minutes east of UTC
     name: str = ""  # in the database of zones
+
+    @property
+    def is_resolved(self) -> bool:
+        return bool(self.name) or not np.isnan(self.offset)
 
     def offsets(self, clocks: np.ndarray) -> np.ndarray:
         """The offset at each of these wall clocks, which are minutes since 1970. NaN if it is unknown or ambiguous."""
@@ -135,6 +139,11 @@ def target_of(feature: Mapping[str, Any]) -> datetime.tzinfo | None:
         return named(feature["zone"])
     offsets = feature.get("offsets", ())
     return _fixed(offsets[0]) if len(offsets) == 1 else None
+
+
+def of_text(text: str) -> datetime.tzinfo | None:
+    """The zone of a name or of an offset. None if this machine doesn't know it."""
+    return _fixed(text) or named(text)
 
 
 def is_region(name: str) -> bool:
