@@ -2,8 +2,12 @@
 
 import datetime
 import io
+import os
 import random
+import subprocess
+import sys
 import zoneinfo
+from importlib import resources
 
 import numpy as np
 import pandas as pd
@@ -16,7 +20,8 @@ from polyshare.data.files import records, timestamps
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table
-from tests.support.parcels import read
+from polyshare.data.training import keys
+from tests.support.parcels import read, write
 
 VIENNA, FIXED, SEASONS = {"zone": "Europe/Vienna"}, {"offsets": ["+01:00"]}, {"offsets": ["+01:00", "+02:00"]}
 YEAR = pd.date_range("2024-01-01", periods=200, freq="41h", tz="Europe/Vienna")
@@ -162,9 +167,7 @@ def test_column_of_a_zone_that_this_machine_lacks_keeps_its_instants():
 
 
 def test_zone_that_only_python_knows_gives_local_times(tmp_path):
-    (tmp_path / "Europe").mkdir()
-    with open("/usr/share/zoneinfo/Europe/Vienna", "rb") as vienna:
-        (tmp_path / "Europe/Vindobona").write_bytes(vienna.read())
+    write(tmp_path, {"Europe/Vindobona": (resources.files("tzdata.zoneinfo") / "Europe/Vienna").read_bytes()})
     column = pa.chunked_array([pa.array([3600, None], pa.timestamp("s", "Europe/Vindobona"))])
     zoneinfo.reset_tzpath([tmp_path])
     try:
@@ -197,3 +200,23 @@ def test_training_records_its_local_time(files, recorded, tmp_path):
 def test_test_rows_in_another_zone_are_converted(tmp_path):
     trained, _ = read(tmp_path, {"train.parquet": saved(YEAR), "test.csv": saved(YEAR.tz_convert("UTC"), "csv")})
     assert np.array_equal(trained.test.x, trained.train.x)
+
+
+def test_test_rows_with_a_further_offset_are_scored_with_a_warning(tmp_path):
+    files = {"train.csv": saved(YEAR, "csv"), "test.csv": saved(YEAR.tz_convert("Asia/Tokyo"), "csv")}
+    trained, report = read(tmp_path, files)
+    assert recorded_by(trained) == SEASONS
+    assert "warning: column 'at' of test.csv has times with +09:00, which the model doesn't record" in report
+
+
+def test_rows_are_ordered_by_their_instants():
+    night = pd.date_range("2024-10-27", periods=30, freq="10min", tz="Europe/Vienna")
+    cells = [str(at.tz_convert("UTC") if row % 7 == 3 else at) for row, at in enumerate(night)]
+    table = records.of_arrow("a", pa.table({"at": cells}), ReadingReport())
+    assert np.allclose(np.diff(keys.instants_of([table], "at", Options())) * zones.DAY, 10)
+
+
+def test_zones_are_known_without_a_database_of_the_system():
+    code = "from polyshare.data.cells import zones; print(zones.named('Europe/Vienna'))"
+    environ = {**os.environ, "PYTHONTZPATH": ""}
+    assert subprocess.check_output([sys.executable, "-c", code], env=environ, text=True) == "Europe/Vienna\n"

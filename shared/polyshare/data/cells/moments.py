@@ -114,24 +114,20 @@ def moments_of(
 
 def local_time_of(tables: Sequence[Table], name: str, order: str | None, options: Options) -> dict[str, Any]:
     """The keys with which a feature records the zone or the offsets of a column. Empty if its times have no zones."""
-    names = {table.zones[name] for table in tables if name in table.zones}
-    offsets: set[str] = set()
-    are_resolved = True
-    for table in tables:
-        clocks = times.after_date(table.columns[name])
-        stated = list(clocks.by_zone())
-        if not stated:
-            continue
-        written = days_of(table, name, order, options) * zones.DAY + clocks.minutes
-        for zone, rows in stated:
-            offsets.update(zone.labels(written[rows])[0])
-            if zone.name:
-                names.add(zone.name)
-            elif np.isnan(zone.offset):
-                are_resolved = False
-    if len(names) == 1 and are_resolved:
+    stated = [zone for table in tables for zone, _ in times.after_date(table.columns[name]).by_zone()]
+    if not stated:
+        return {}
+    names = {table.zones[name] for table in tables if name in table.zones} | {zone.name for zone in stated if zone.name}
+    if len(names) == 1 and all(zone.is_resolved for zone in stated):
         return {"zone": names.pop()}
-    return {"offsets": sorted(offsets)} if offsets else {}
+    return {"offsets": sorted({offset for table in tables for offset in offsets_of(table, name, order, options)})}
+
+
+def offsets_of(table: Table, name: str, order: str | None, options: Options) -> set[str]:
+    """The offsets in a column, as a feature records them."""
+    clocks = times.after_date(table.columns[name])
+    written = days_of(table, name, order, options) * zones.DAY + clocks.minutes
+    return {label for zone, rows in clocks.by_zone() for label in zone.labels(written[rows])[0]}
 
 
 def _shifts(table: Table, name: str, days: np.ndarray, clocks: times.Clocks, feature: Mapping[str, Any]) -> np.ndarray:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 import numpy as np
@@ -11,7 +12,7 @@ import pyarrow as pa
 from polyshare.data import converters
 from polyshare.data.cells import moments, numbers, times, words
 from polyshare.data.options import Options
-from polyshare.data.report import ReadingReport
+from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import inference
 
@@ -65,6 +66,17 @@ def times_of(tables: Sequence[Table], name: str, options: Options, order: str | 
     if inference.has_times([table.head(_HEAD) for table in tables], name, options):
         return times.alone(column(tables, name))
     return inference.joined([converters.numbers_of(table, name, "", options, ReadingReport()) for table in tables])
+
+
+def instants_of(tables: Sequence[Table], name: str, options: Options, order: str | None = None) -> np.ndarray:
+    """Like `times_of`, for sorting: times with different zones are converted to one offset, if that is possible."""
+    tables = [_only(table, name) for table in tables]
+    with suppress(Unreadable):
+        if any(times.after_date(tables[0].columns[name][:_HEAD]).by_zone()):
+            order = order or inference.date_order(tables, [name], options)
+            local = {"order": order, "offsets": [min(moments.offsets_of(tables[0], name, order, options))]}
+            return inference.joined([moments.moments_of(table, name, local, options) for table in tables])
+    return times_of(tables, name, options, order)
 
 
 def has_dates(tables: Sequence[Table], name: str, options: Options) -> bool:

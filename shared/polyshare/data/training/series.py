@@ -51,7 +51,7 @@ def of_tables(
     previous = {"train": previous_rows(split.time.values, keys.joint_groups_of(tables["train"], group, options))}
     for name in tables.keys() - {"train"}:
         with suppress(Unreadable):  # validation and test files need not have the columns
-            times = keys.times_of(tables[name], time, options, order)
+            times = keys.instants_of(tables[name], time, options, order)
             previous[name] = previous_rows(times, keys.joint_groups_of(tables[name], group, options))
     recorded = {"time": time, "group": group[0] if len(group) == 1 else group, "order": order}
     return TrainingSeries(previous, {name: value for name, value in recorded.items() if value})

@@ -68,7 +68,7 @@ class Chooser:
             with suppress(Unreadable):  # they need not have the columns
                 self._check_groups_of(split, tables)
                 if time and time.column:
-                    own = keys.times_of(tables, time.column, self._options, orders.get(time.column))
+                    own = keys.instants_of(tables, time.column, self._options, orders.get(time.column))
                     self._check_times_of(split, own, time, neighbours)
         if self._is_stated:
             return Split(_STATED, time, self._groups())
@@ -165,7 +165,7 @@ class Chooser:
             return None
         name = self._tables[0].need(self._options.time)
         try:
-            values = keys.times_of(self._tables, name, self._options, orders.get(name))
+            values = keys.instants_of(self._tables, name, self._options, orders.get(name))
         except Unreadable as error:
             problem = "the parameter time needs a column of dates or numbers"
             if keys.has_dates(self._tables, name, self._options):

@@ -9,9 +9,9 @@ from functools import partial
 import numpy as np
 
 from polyshare.data import encoding, layout
-from polyshare.data.cells import numbers
+from polyshare.data.cells import moments, numbers
 from polyshare.data.cells.prose import Weights
-from polyshare.data.encoding import Encoding
+from polyshare.data.encoding import Encoding, Feature
 from polyshare.data.files import formats
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import Source
@@ -98,13 +98,28 @@ class Tables:
         for split, tables in self.tables.items():
             self._need_columns(tables, plain + words)
             if split not in x:
-                x[split] = inference.joined([encoding.apply(plain, one, self.options, self.report) for one in tables])
+                used = [self._with_offsets_of(tables, feature) for feature in plain]
+                x[split] = inference.joined([encoding.apply(used, one, self.options, self.report) for one in tables])
             ends = np.cumsum([len(table) for table in tables])
             for table, rows in zip(tables, np.split(x[split], ends[:-1]), strict=True):
                 self._check_values(table, rows, plain, finite=fill)
             if words:
                 weights[split] = vocabulary.weights(tables, words, self.report)
         return Features(ranges.with_bounds(plain, x["train"]) + words, x, weights)
+
+    def _with_offsets_of(self, tables: list[Table], feature: Feature) -> Feature:
+        """The feature for tables that can have further offsets than the training rows, such as a test file."""
+        if len(feature.get("offsets", ())) < 2:
+            return feature
+        name, offsets = feature["column"], set(feature["offsets"])
+        for table in tables:
+            offsets |= moments.offsets_of(table, table.need(name), feature.get("order"), self.options)
+        if further := sorted(offsets - set(feature["offsets"])):
+            self.report.warn(
+                f"column {name!r} of {listed((table.file for table in tables), 3)} has times with {listed(further)}, "
+                "which the model doesn't record. They count as written here, and predictions refuse them"
+            )
+        return {**feature, "offsets": sorted(offsets)}
 
     def _infer(self, *, fill: bool, sparse: bool) -> tuple[Encoding, Encoding, np.ndarray]:
         """The features other than words, the words, and the training rows without the words."""

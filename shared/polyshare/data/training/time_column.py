@@ -41,7 +41,7 @@ def find(tables: Sequence[Table], names: Sequence[str], options: Options, orders
         has_dates = keys.has_dates(tables, name, options)
         if has_dates or has_time_name(name) or _are_unix_times(keys.first_numbers(tables[0], name, options)):
             with suppress(Unreadable):
-                values = keys.times_of(tables, name, options, orders.get(name))
+                values = keys.instants_of(tables, name, options, orders.get(name))
                 if _are_times(values, name, has_dates=has_dates):
                     rank = is_sorted(values), has_dates, len(np.unique(values))
                     found.setdefault(rank, RowKey(values, name))

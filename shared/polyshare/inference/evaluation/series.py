@@ -67,4 +67,4 @@ class SeriesColumns:
     def _times(self, columns: Mapping[str, Sequence[Table]], name: str, options: Options) -> np.ndarray:
         if name not in columns:
             raise Unreadable(f"the data have no column {name!r}")
-        return keys.times_of(columns[name], name, options, self.order)
+        return keys.instants_of(columns[name], name, options, self.order)
