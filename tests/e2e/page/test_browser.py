@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urljoin
 
+import numpy as np
+import pandas as pd
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
@@ -296,3 +298,32 @@ def test_times_and_free_text_are_tried_as_run_reads_them(machine: Machine, page:
     probability = machine.json("run", "local/urgent", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
     assert 0.01 < float(probability) < 0.99
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
+
+
+def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machine: Machine, page: Page) -> None:
+    chance, at = np.random.default_rng(0), pd.date_range("2024-01-01", periods=400, freq="5h", tz="America/Los_Angeles")
+    frame = pd.DataFrame({"at": at, "degrees": chance.uniform(10, 40, 400), "filter": ["None", "Fine"] * 200})
+    frame.loc[7, "degrees"] = 41.234567
+    frame["open"] = np.where(chance.random(400) < 0.5 * (at.hour > 11) + 0.4 * (frame["filter"] == "None"), "yes", "no")
+    frame.to_parquet(machine.home / "shop.parquet")
+    machine.polyshare("dataset", "add", "shop.parquet", "--name", "shop")
+    machine.polyshare("model", "add", "--dataset", "local/shop", "--image", "uv:sklearn", "--name", "open", "--follow")
+    machine.polyshare("translate", "local/open", "--wait")
+    machine.polyshare("fetch", "local/open", "--onnx", "-o", "open")
+    assert "41.2345" not in (machine.home / "open/certificate.json").read_text()
+    open_asset(page, "local/open")
+    page.get_by_role("link", name="Try it in this browser").click()
+    expect(page.get_by_text("at (time in America/Los_Angeles)")).to_be_visible()
+    expect(page.get_by_label("at", exact=True)).to_have_value("2024-01-01T00:00")
+    page.get_by_label("at", exact=True).fill("2024-02-12T17:30")
+    page.get_by_label("filter").select_option("(empty)")
+    for degrees, is_far in (("65535", True), ("-999", True), ("130", False)):
+        page.get_by_label("degrees").fill(degrees)
+        page.get_by_role("button", name="Run").click()
+        (machine.home / "row.csv").write_text(f"at,degrees,filter\n2024-02-13T01:30Z,{degrees},\n")
+        ran = machine.json("run", "local/open", "--input", "row.csv")["ran"]
+        expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(ran['outputs'][1]['values'][1]):.3f}")
+        status = page.get_by_role("status").inner_text()
+        assert "filter is empty: the model got the category None" in status
+        far = "far outside the training's range of 10 to 40"
+        assert (far in status, far in " ".join(ran["notices"])) == (is_far, is_far)

@@ -2,7 +2,7 @@
 import * as ort from "./onnxruntime.mjs";
 
 const root = document.getElementById("trial");
-const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: codesByColumn } = JSON.parse(root.dataset.trial);
+const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: codesByColumn, limits } = JSON.parse(root.dataset.trial);
 const status = Object.assign(document.createElement("p"), { role: "status" });
 const say = (textContent, className = "quiet") => Object.assign(status, { textContent, className });
 
@@ -49,9 +49,17 @@ const notices = new Set();  // of one run
 
 // Each kind of field has an input, fills it from an example row, and gives the values of its column's features.
 const categoryField = (column, features) => {
-  const input = make("select", {}, new Option("(another)"), ...features.map((one) => new Option(one.equals)));
-  const fill = (row) => { input.selectedIndex = features.findIndex((one) => row[one.at]) + 1; };
-  return { input, fill, values: () => features.map((_, index) => Number(index + 1 === input.selectedIndex)) };
+  const [empty, another] = [new Option("(empty)"), new Option("(another)")];
+  const options = features.map((feature) => new Option(feature.equals));
+  const input = make("select", {}, another, ...options, empty);
+  const fill = (row) => { (options.find((_, index) => row[features[index].at]) ?? another).selected = true; };
+  const values = () => {
+    if (!empty.selected) return options.map((option) => Number(option.selected));
+    const instead = features.find((feature) => feature.missing);  // a category such as None, which pandas turns into NaN
+    notices.add(`${column} is empty: the model got ${instead ? `the category ${instead.equals}` : "no category"}`);
+    return features.map((feature) => Number(feature === instead));
+  };
+  return { input, fill, values };
 };
 
 // The rules of polyshare.data.cells.prose.
@@ -81,6 +89,12 @@ const timeFeature = (moment, { time, wave, cycles, part }) => {
   return Number(Math[wave](2 * Math.PI * cycles * found[time] / PERIODS[time]).toFixed(9));
 };
 
+// The field has no zone, so it counts as the local time of the training (polyshare.data.cells.zones).
+const localTime = ({ zone, offsets }) => {
+  if (zone) return `time in ${zone}`;
+  return offsets ? `time at ${offsets.join(" or ")}` : "";
+};
+
 const timeField = (column, features) => {
   const [{ at, time, missing }] = features;
   const input = make("input", { type: "date" });
@@ -93,19 +107,25 @@ const timeField = (column, features) => {
     notices.add(`${column} is empty: the model got the training median`);
     return features.map((one) => one.missing ?? 0);
   };
-  return { input, fill, values };
+  return { input, fill, values, hint: localTime(features[0]) };
 };
 
-const numberField = (column, [{ at, unit, missing }]) => {
+const numberField = (column, [{ at, unit, missing, bounds }]) => {
   const input = make("input", { type: "text" });
   const missingCodes = codesByColumn[column];
   if (missing !== undefined) input.placeholder = `median: ${Number(missing.toPrecision(6))}`;
   const fill = ({ [at]: cell }) => { input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? ""; };
+  const noteIfFar = (value) => {
+    if (!limits[at]) return value;
+    const [lowest, highest] = limits[at];
+    if (value < lowest || value > highest) notices.add(`${column} is far outside the training's range of ${bounds.join(" to ")}`);
+    return value;
+  };
   const values = () => {
     const typed = input.value.trim();
     if (typed && !missingCodes.includes(typed)) {
       const value = number(column, typed, unit);
-      if (!missingCodes.some((code) => code && Number(code) === value)) return [value];
+      if (!missingCodes.some((code) => code && Number(code) === value)) return [noteIfFar(value)];
     }
     if (missing === undefined && refusesNaN) throw new Error(`${column} needs a value.`);
     notices.add(`${column} is ${typed ? "missing" : "empty"}: the model got ${missing === undefined ? "a missing value" : "the training median"}`);

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,6 +11,7 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.context import Ports
+from polyshare.data import bounds
 from polyshare.data.cells.spelling import BY_MARK
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
@@ -38,6 +40,7 @@ class BrowserTrial:
     refuses_nan: bool
     numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
     missing: Mapping[str, Sequence[str]]  # by column, the training's further words and numbers for a missing value
+    limits: Sequence[tuple[float, float] | None]  # by feature; a value beyond them is far outside its bounds
 
 
 class _Stated(msgspec.Struct):
@@ -67,7 +70,14 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
     refuses_nan = rules.get("refuses_nan", False)
     encoding = encoding or examples.encoding
-    return BrowserTrial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding))
+    limits = [_limits(feature) for feature in encoding]
+    return BrowserTrial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding), limits)
+
+
+def _limits(feature: Feature) -> tuple[float, float] | None:
+    """JSON has no infinity."""
+    found = bounds.limits({"bounds": feature.bounds})
+    return found if all(map(math.isfinite, found)) else None
 
 
 def _missing(rules: Rules, encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:
