@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 from tests.support import releases
@@ -27,6 +28,7 @@ def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path:
         check_evaluations(server, client)
         if number >= 4:
             check_scores(server, client)
+            check_zones_and_bounds(server, client)
 
 
 def check_signed_training(client: Machine) -> None:
@@ -73,3 +75,18 @@ def check_scores(new: Machine, old: Machine) -> None:
     assert "recall:3>0.5" in old.polyshare("alias", "list", "local/digits-forest").stdout
     old.polyshare("fetch", found["id"], "-o", "scores")
     assert old.json("verify", "scores", "--offline")["verdict"] == "verified"
+
+
+def check_zones_and_bounds(new: Machine, old: Machine) -> None:
+    """The old client ignores these fields of a certificate, and gives the same answers for local times."""
+    at = pd.date_range("2024-01-01", periods=100, freq="5h", tz="Europe/Vienna")
+    frame = pd.DataFrame({"at": at, "degrees": at.day / 2, "open": at.hour > 11})
+    frame.to_parquet(new.home / "shop.parquet")
+    new.polyshare("dataset", "add", "shop.parquet", "--name", "shop")
+    new.polyshare("model", "add", "--dataset", "local/shop", "--image", "uv:sklearn", "--name", "open", "--follow")
+    old.polyshare("fetch", new.json("translate", "local/open", "--wait")["id"], "-o", "open")
+    certificate = (old.home / "open/certificate.json").read_text()
+    assert ('"zone":"Europe/Vienna"' in certificate, '"bounds":' in certificate) == (True, True)
+    assert old.json("verify", "open")["verdict"] == "verified"
+    by_old, by_new = (client.json("run", "local/open", "--input", "shop.parquet")["ran"] for client in (old, new))
+    assert by_old["outputs"] == by_new["outputs"]
