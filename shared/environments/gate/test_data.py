@@ -136,7 +136,7 @@ def _read(source: sources.Source, reader: Reader, *, with_cells: bool) -> _Piece
         piece = {one["name"]: _shaped(arrays[one["name"]], one) for one in reader.inputs}
         if len({len(rows) for rows in piece.values()}) != 1:
             raise ValueError("it has different numbers of rows for its inputs")
-    if not with_cells or values.table is None:
+    if not with_cells or not isinstance(values.table, Table):
         return _Piece(piece, None)
     _check_whole_numbers(values, values.table, reader)
     columns = [name for one in reader.inputs for name in values.columns[one["name"]]]
