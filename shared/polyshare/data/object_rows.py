@@ -71,7 +71,7 @@ class ObjectRows:
 
     def column(self, name: str) -> list[Any]:
         """The cells of a column, with None for each missing one. Raises Unreadable if a table can't hold a cell."""
-        found = []
+        found: list[Any] = []
         for row in self.cells:
             cell = row.get(name)
             if problem := _problem(cell):

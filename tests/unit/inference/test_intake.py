@@ -169,6 +169,13 @@ def test_a_missing_first_text_is_a_row(opened):
     assert "warning: the table, row 1 has no text" in answers.notices
 
 
+def test_empty_rows_of_texts_are_answered_or_named(opened):
+    model = opened(models.Text)
+    assert len(model.predict_file("a.csv", b"id,text\n1,fine\n,\n3,dull\n")) == 3
+    answers = model.predict_file("a.txt", b"fine\n\ndull\n\n")
+    assert (len(answers), answers.notices[0]) == (2, "left out: 1 empty row in a.txt, line 2")
+
+
 def test_a_file_and_its_name_are_told_apart(opened, tmp_path, monkeypatch):
     model = opened(models.Text)
     monkeypatch.chdir(tmp_path)

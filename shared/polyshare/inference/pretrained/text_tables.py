@@ -17,6 +17,7 @@ import pyarrow as pa
 from polyshare.data.cells import numbers
 from polyshare.data.files import charsets, delimited, formats, parts
 from polyshare.data.files.header import Expected
+from polyshare.data.files.left_out import LeftOut
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.names import key
 from polyshare.data.options import Options
@@ -51,16 +52,15 @@ def read(
         if "json" in source.suffix and re.match(rb'\s*\[\s*"', text.beginning()[:100]):
             with text.open() as file:
                 return _list(source, enumerate(map(as_text, json.load(file)), 1), most)
-        numbered = itertools.islice(enumerate(delimited.lines(source.name, text), 1), options.skip, None)
-        lines = ((number, line.rstrip("\r\n")) for number, line in numbered if line.strip())
-        numbered_head = list(itertools.islice(lines, _HEAD_LINES))
-        if not numbered_head:
+        head = [
+            line for _, line in itertools.islice(_filled_lines(source, text, options, ReadingReport()), _HEAD_LINES)
+        ]
+        if not head:
             raise Unreadable(f"{source.name} is empty")
-        head = [line for _, line in numbered_head]
         if names := _known_header(head, known):
             expected = Expected(names=names)
         elif _is_list(source, options, head):
-            return _list(source, itertools.chain(numbered_head, lines), most)
+            return _list(source, _filled_lines(source, text, options, report), most)
         elif not _has_columns(head):
             options, expected = replace(options, separator=_NO_SEPARATOR), Expected(texts=True)
     tables = _tables(source, options, report, expected, most)
@@ -139,6 +139,20 @@ def _undecided(table: Table, candidates: list[str], counts: tuple[int, ...]) -> 
     )
 
 
+def _filled_lines(
+    source: Source, text: charsets.Text, options: Options, report: ReadingReport
+) -> Iterator[tuple[int, str]]:
+    """The lines with their numbers. The report names the blank lines among them, which get no answer."""
+    left_out, last = LeftOut(), 0
+    for number, line in itertools.islice(enumerate(delimited.lines(source.name, text), 1), options.skip, None):
+        if line.strip():
+            last = number
+            yield number, line.rstrip("\r\n")
+        else:
+            left_out.empty.append(number)
+    left_out.tell(source.name, last, report, every_row=True)
+
+
 def _known_names(stated: str | None) -> set[str]:
     """The usual names of columns of texts and the names that the user stated, in the form for comparing."""
     names = list(USUAL_NAMES)
@@ -211,7 +225,7 @@ def _tables(
     source: Source, options: Options, report: ReadingReport, expected: Expected, most: int | None
 ) -> Iterator[Table]:
     if most is None:
-        return parts.read(source, options, report, expected)
+        return parts.read(source, options, report, replace(expected, every_row=True))
     return iter([formats.read(source, options, report, expected, most=most)])
 
 
