@@ -705,10 +705,11 @@ class Client:
     def predict(self, /, model: str | PathLike[str], data: Any, **parameters: object) -> Answers:
         """Load a model and predict once. To predict several times, keep the result of `load`.
 
+        Keyword arguments say how to read the data, such as `dates="dmy"`.
+
         Args:
             model: As for `load`.
             data: As for `Model.predict`.
-            parameters: How to read the data, such as `dates="dmy"`.
         """
         return self.load(model).predict(data, **parameters)
 

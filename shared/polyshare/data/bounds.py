@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from typing import Any
 
 _MARGIN = 3  # the distance of the limits from the bounds, as a multiple of their width
+_LEAST_YEARS = 10  # of the distance for dates: new rows are always later than the training's
+_YEAR = 365.2425  # days
 # Codes such as -999 are far below a range that is hardly negative, even if that range is wide.
 _NEGATIVE_LIMIT, _NEGATIVE_FACTOR = -100.0, 10
 
@@ -24,3 +26,12 @@ def limits(feature: Mapping[str, Any]) -> tuple[float, float]:
         width = max(abs(high), 1.0)
     negative_limit = min(_NEGATIVE_LIMIT, _NEGATIVE_FACTOR * low)
     return max(low - _MARGIN * width, negative_limit), high + _MARGIN * width
+
+
+def limits_of_days(feature: Mapping[str, Any]) -> tuple[float, float]:
+    """Like `limits`, for the `years` of a feature of dates. The limits are days since 1970."""
+    if not feature.get("years"):
+        return -math.inf, math.inf
+    first, last = feature["years"]
+    margin = max(_LEAST_YEARS, _MARGIN * (last + 1 - first))
+    return (first - margin - 1970) * _YEAR, (last + 1 + margin - 1970) * _YEAR

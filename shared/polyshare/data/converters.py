@@ -66,7 +66,8 @@ class Reading:
     def count_far(self, marked: bytes, name: str, feature: Mapping[str, Any]) -> None:
         """Report the rows of a column whose values are far outside the bounds of its feature."""
         unit = "line" if isinstance(self.rows, Table) and self.rows.separator else "row"
-        found = FarValues(feature["column"], feature["bounds"], self.rows.where(marked.index(True), name), unit)
+        stated = feature.get("bounds") or feature["years"]
+        found = FarValues(feature["column"], stated, self.rows.where(marked.index(True), name), unit)
         found = self.report.far_values.setdefault((self.rows.file, name), found)
         found.add(marked.count(True), itertools.compress(self.rows.lines, marked))
 
@@ -231,14 +232,18 @@ class Dates:
         self._of_days = times.Features(features)
         self._of_gaps = np.array([feature.get("missing", 0.0) for feature in features])
         self._absent = words.missing_values(options.for_column(features[0]["column"]))
+        self._earliest, self._latest = bounds.limits_of_days(features[0])
         self._uses_hours = any(feature.get("time") == "hour" for feature in features)
 
     def read(self, reading: Reading) -> np.ndarray:
         name = reading.names[self._first]
-        days = self._of_objects(reading.rows.column(name)) if isinstance(reading.rows, ObjectRows) else None
+        days = self._of_objects(reading, reading.rows, name) if isinstance(reading.rows, ObjectRows) else None
         if days is None:
             days = moments.times_of(reading.table(name), name, self._features, self._options, reading.report)
         reading.count_gaps(np.isnan(days).tobytes(), name, self._features[0])
+        is_far = (days < self._earliest) | (days > self._latest)
+        if True in (marked := is_far.tobytes()):
+            reading.count_far(marked, name, self._features[0])
         return days
 
     def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
@@ -249,29 +254,38 @@ class Dates:
             found[np.isnan(days)] = self._of_gaps
             part[:, self._positions] = found
 
-    def _of_objects(self, cells: list[Any]) -> np.ndarray | None:
+    def _of_objects(self, reading: Reading, rows: ObjectRows, name: str) -> np.ndarray | None:
         """The days of dates and of their form in JSON; None if the column needs the reader of tables."""
         if self._features[0].get("time") == "hour":  # times without dates
             return None
-        days = []
-        for cell in cells:
-            if (day := math.nan if cell is None else self._days(cell)) is None:
+        days, without_zone = [], bytearray()
+        for cell in rows.column(name):
+            if cell is None:
+                days.append(math.nan)
+                without_zone.append(False)
+                continue
+            written = self._written(text := as_text(cell))
+            moment = written and zones.local_time(written, self._features[0])
+            if written is None or moment is None:
                 return None
-            days.append(day)
+            days.append(self._days(moment))
+            without_zone.append(written.tzinfo is None and ":" in text)
         times_of_day = {day % 1 for day in days if not math.isnan(day)}
-        return None if self._uses_hours and times_of_day == {0} else np.array(days)
+        if self._uses_hours and times_of_day == {0}:
+            return None
+        if detail := moments.without_zone(self._features[0]):
+            reading.count(bytes(without_zone), name, "time", detail)
+        return np.array(days)
 
-    def _days(self, cell: Any) -> float | None:
-        text = as_text(cell)
+    def _written(self, text: str) -> datetime.datetime | None:
         if not _ISO.fullmatch(text) or text[:10] in self._absent:
             return None
         try:
-            written = datetime.datetime.fromisoformat(text)
+            return datetime.datetime.fromisoformat(text)
         except ValueError:
             return None
-        moment = zones.local_time(written, self._features[0])
-        if moment is None:
-            return None
+
+    def _days(self, moment: datetime.datetime) -> float:
         day = float(moment.toordinal() - _EPOCH)
         if "part" in self._features[0]:  # formats 2 and 3 have only whole days
             return day

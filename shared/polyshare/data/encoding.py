@@ -19,7 +19,7 @@ A new kind of feature gets a new key, so that stored models keep their features,
 
 The `order` of a date's feature, such as "dmy", is that of the training data. It decides where a file's cells don't.
 Its `zone` or `offsets` are the local time of the training (polyshare.data.cells.zones). A feature of numbers can have
-the `bounds` of the training's values (polyshare.data.bounds).
+the `bounds` of the training's values, and one of dates their `years` (polyshare.data.bounds).
 """
 
 from __future__ import annotations
@@ -40,6 +40,7 @@ from polyshare.data.table import Table, check_size
 Feature = dict[str, Any]
 Encoding = list[Feature]
 _KINDS = {"equals": "categories", "time": "dates", "part": "dates", "word": "texts"}  # by key; else numbers
+_BOUNDS = ("bounds", "years")
 
 
 class Encoder:
@@ -94,7 +95,7 @@ def apply(
     `known` has the columns that were read as numbers already; `room` is an array to use as X.
     """
     check_size(table.file, len(table) * len(encoding), 1)
-    unbounded = [{key: value for key, value in feature.items() if key != "bounds"} for feature in encoding]
+    unbounded = [{key: value for key, value in feature.items() if key not in _BOUNDS} for feature in encoding]
     return Encoder(unbounded, options).whole(Reading(table, names_in(table, encoding), report, known), room)
 
 

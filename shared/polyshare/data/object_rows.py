@@ -25,7 +25,7 @@ from polyshare.data.files.sources import naming
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table, as_text, distinct
 
-_CELLS = (str, int, float, type(None), decimal.Decimal, datetime.date, datetime.time, datetime.timedelta, uuid.UUID)
+CELLS = (str, int, float, type(None), decimal.Decimal, datetime.date, datetime.time, datetime.timedelta, uuid.UUID)
 _MAX_BITS = 1023  # of a whole number, so that a float can hold it
 
 
@@ -125,6 +125,6 @@ def _problem(cell: object) -> str | None:
         return None if is_unicode else "is not valid Unicode: it has a lone surrogate"
     if isinstance(cell, int) and cell.bit_length() > _MAX_BITS:
         return "is too large a number"
-    if not isinstance(cell, _CELLS):
+    if not isinstance(cell, CELLS):
         return f"is a {type(cell).__name__}, not a number, a text or a date"
     return None

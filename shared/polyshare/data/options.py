@@ -66,6 +66,8 @@ class Options:
 
 
 def _list(text: str) -> tuple[str, ...]:
+    if text.startswith('{"'):
+        raise ValueError("an object is no list")
     items = json.loads(text) if text.startswith("[") else text.split(",")
     return tuple(str(item).strip() for item in items)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib.util
+import os
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -25,8 +26,8 @@ class Given:
     @classmethod
     def at(cls, path: Path, name: str = "", input: str = "") -> Given:
         """Raises Refused if there is no such file or folder."""
-        if not path.exists():
-            raise Refused(f"there is no file or folder {path}")
+        if not os.path.exists(path):  # unlike Path.exists, it accepts a name that is too long
+            raise Refused(f"there is no file or folder {str(path)[:300]}")
         name = name or path.resolve().name
         return cls(name, sources.find(path, name), input)
 

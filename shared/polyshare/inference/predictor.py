@@ -18,7 +18,8 @@ from polyshare.data.files import charsets, formats, records
 from polyshare.data.files.sources import Source, naming
 from polyshare.data.inputs import Reader, takes_images
 from polyshare.data.object_rows import ObjectRows
-from polyshare.data.report import ReadingReport, Refused, Totals
+from polyshare.data.options import Options
+from polyshare.data.report import ReadingReport, Refused, Totals, listed
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
 from polyshare.inference.answers import Answers, Batch, joined
@@ -81,6 +82,7 @@ class Predictor:
             data = self._text_or_path(data)
         report = Totals()
         call = Call(self._signature, self._conversion(parameters), report, most_rows)
+        self._note_unknown_columns(parameters, report)
         taken = named.take(call, data)
         return self._collect(self._batches(taken, call, parameters), report, taken.labels)
 
@@ -110,6 +112,7 @@ class Predictor:
         `by_token` keeps a pretrained model's outputs for each token, and `originals` the input's own types.
         `most_rows` limits a file that contains one object.
         """
+        self._note_unknown_columns(parameters, report)
         files = [file for each in given for file in each.files]
         if len(files) == 1 and not given[0].input:
             call = Call(self._signature, self._conversion(parameters), report, most_rows, files[0].name)
@@ -175,8 +178,19 @@ class Predictor:
             parameters = {name: value for name, value in parameters.items() if name != "text"}
         return self._network.conversion(parameters)
 
+    def _note_unknown_columns(self, parameters: Mapping[str, str], report: ReadingReport) -> None:
+        """A misspelt column would leave its codes in place, and nothing else would say so."""
+        if not parameters or not self.columns:
+            return
+        options = Options.of(parameters)
+        for name in (*options.numbers, *(column for column, _ in options.missing_by_column())):
+            if not self._signature.is_column(name):
+                report.warn(f"a parameter names the column {name[:80]!r}, but the model has {listed(self.columns, 20)}")
+
     def _text_or_path(self, text: str) -> str | Path:
         if self.takes != "texts":
+            if not os.path.exists(text) and (text.startswith(("{", "[")) or "\n" in text):
+                raise Refused("a str is the path of a file: pass the rows that it contains, such as json.loads(text)")
             return Path(text)
         is_folder = os.path.isdir(text) and "/" in text and any(map(str.isalnum, text))
         if _TABLE_FILE.fullmatch(text) or os.path.isfile(text) or is_folder:

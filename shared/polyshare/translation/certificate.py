@@ -78,6 +78,7 @@ class Environments(msgspec.Struct, frozen=True):
     provider: Literal["CPUExecutionProvider"] = "CPUExecutionProvider"
 
 
+_Years = Annotated[list[int], msgspec.Meta(min_length=2, max_length=2)]
 _Pair = Annotated[list[float], msgspec.Meta(min_length=2, max_length=2)]
 
 
@@ -103,6 +104,7 @@ class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
     word: str | None = None  # its TF-IDF weight in the cell's text
     idf: float | None = None
     bounds: _Pair | None = None  # of the training's numbers: rounded, and without the extremes
+    years: _Years | None = None  # the first and the last of the training's dates, without the extremes
     zone: str | None = None  # of the training's times, such as Europe/Vienna
     offsets: list[str] | None = None  # of the training's times, such as +01:00, if they had no named zone
 

@@ -20,6 +20,7 @@ from tests.support.machine import Machine
 from tests.support.measurements import csv, meter, notes
 from tests.support.parcels import from_german_excel, parcels, text
 from tests.support.paths import ROOT
+from tests.support.seed import SEED
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
 expect.set_options(timeout=30_000)  # on a busy machine, a page takes a while
@@ -315,15 +316,20 @@ def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machi
     page.get_by_role("link", name="Try it in this browser").click()
     expect(page.get_by_text("at (time in America/Los_Angeles)")).to_be_visible()
     expect(page.get_by_label("at", exact=True)).to_have_value("2024-01-01T00:00")
-    page.get_by_label("at", exact=True).fill("2024-02-12T17:30")
     page.get_by_label("filter").select_option("(empty)")
-    for degrees, is_far in (("65535", True), ("-999", True), ("130", False)):
+    drawn = np.random.default_rng(SEED)
+    for degrees, is_far in (("65535", True), ("-999", True), (f"{drawn.uniform(-80, 130):.2f}", False)):
+        moment = at[drawn.integers(len(at))] + pd.Timedelta(minutes=drawn.integers(1, 60))
+        page.get_by_label("at", exact=True).fill(f"{moment:%Y-%m-%dT%H:%M}")
         page.get_by_label("degrees").fill(degrees)
         page.get_by_role("button", name="Run").click()
-        (machine.home / "row.csv").write_text(f"at,degrees,filter\n2024-02-13T01:30Z,{degrees},\n")
+        (machine.home / "row.csv").write_text(f"at,degrees,filter\n{moment.tz_convert('UTC')},{degrees},\n")
         ran = machine.json("run", "local/open", "--input", "row.csv")["ran"]
         expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(ran['outputs'][1]['values'][1]):.3f}")
         status = page.get_by_role("status").inner_text()
         assert "filter is empty: the model got the category None" in status
         far = "far outside the training's range of 10 to 40"
         assert (far in status, far in " ".join(ran["notices"])) == (is_far, is_far)
+    page.get_by_label("at", exact=True).fill("1970-01-01T00:30")
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("status")).to_contain_text("at is far outside the training's range of 2024 to 2024")

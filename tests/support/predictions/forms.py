@@ -67,6 +67,7 @@ def of_table(rows, labels, chance):
         "frame in UTC": frame.assign(at=frame["at"].dt.tz_convert("UTC")),
         "frame from read_csv": after_pandas,
         "frame with nullable types": after_pandas.convert_dtypes(),
+        "frame with a sparse column": frame.astype({"mass": float}).astype({"mass": "Sparse[float]"}),
         "frame of categories": after_pandas.astype("category"),
         "dict of series": dict(frame.items()),
         "list of series": [row for _, row in frame.iterrows()],
@@ -207,14 +208,15 @@ def of_pairs(rows, labels, _chance):
     }
     labelled = {"frame": frame, "frame without names": pd.DataFrame(rows, labels), "series": pd.Series(rows, labels)}
     files = {"a.csv": frame.to_csv(index=False), "a.json": json.dumps(rows), "a.parquet": frame.to_parquet(index=False)}
+    labelled["two series"] = frame["query"], frame["passage"]
     traps = {"unusual names": (frame.rename(columns={"passage": "hit"}), "'query'")}
     if len(rows) == 1:
         query, passage = rows[0]
         traps |= {
             "bare tuple": (rows[0], "ambiguous"),
-            "documents": ({"query": query, "documents": [{"text": passage}]}, "half of a pair"),
-            "texts": ({"query": query, "texts": [passage]}, "half of a pair"),
+            "documents": ({"query": query, "documents": [{"text": passage}]}, "'documents.text'"),
         }
+        objects |= {name: {"query": query, name: [passage]} for name in ("passage", "texts", "documents")}
     tensors = [{"text": np.array(rows, object)}, {name: cells.to_numpy(object) for name, cells in frame.items()}]
     return Forms(objects, labelled, files, tensors, traps, lambda y: {"a.csv": frame.assign(y=y).to_csv(index=False)})
 

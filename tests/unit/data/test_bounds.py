@@ -84,6 +84,14 @@ def test_tiny_columns_and_clocks_have_no_bounds(name, values):
     assert bounds.limits(bounded(values, name)) == (-math.inf, math.inf)
 
 
+def test_dates_get_their_years_without_the_extremes():
+    days = [0, *range(19_730, 20_300), 60_000]  # from January 2024 to July 2025
+    feature = bounded(days, time="days")
+    earliest, latest = bounds.limits_of_days(feature)
+    assert feature["years"] == [2024, 2025]
+    assert 0 < earliest < 19_730 < 20_300 + 9 * 365 < latest < 60_000
+
+
 def test_further_training_widens_the_bounds_of_its_base():
     assert bounded(np.linspace(30, 70, 100), bounds=[10.0, 40.0])["bounds"] == [10, 70]
 

@@ -66,8 +66,11 @@ SPELLINGS = [
 @pytest.mark.parametrize("recorded", [VIENNA, FIXED])
 def test_every_spelling_of_an_instant_is_its_local_time(recorded):
     (wanted,), _ = days(["2024-02-01 00:30"], {})
-    for cell in [*SPELLINGS, "2024-02-01 00:30", "01.02.2024 00:30 Uhr"]:
+    for cell in SPELLINGS:
         assert days([cell], recorded) == ([wanted], []), cell
+    found, (notice,) = days(["2024-02-01 00:30", "01.02.2024 00:30 Uhr"], recorded)
+    assert found == [wanted] * 2
+    assert "2 times without a zone, counted as the local time of the training" in notice
     assert days(SPELLINGS, recorded) == ([wanted] * len(SPELLINGS), [])
 
 

@@ -21,7 +21,7 @@ ENCODING = [
     {"column": "mass", "missing": 4.5, "bounds": [0, 900]},
     {"column": "share", "unit": "%"},
     *({"column": "town", "equals": one} for one in ("Graz", "Köln", "NA", "7", "True", " odd")),
-    {"column": "at", "time": "days", "missing": 19754.0, "order": "dmy"},
+    {"column": "at", "time": "days", "missing": 19754.0, "order": "dmy", "offsets": ["+01:00"], "years": [2000, 2001]},
     *WAVES,
     *({"column": "day", "part": part} for part in ("days", "month", "weekday")),
     *({"column": "note", "word": f"w{at}", "idf": 1 + at / 7} for at in range(12)),

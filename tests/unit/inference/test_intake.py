@@ -1,5 +1,8 @@
 """What the predictor says about unusual inputs, and what it refuses. test_contract.py compares the answers."""
 
+import io
+from pathlib import Path
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -57,6 +60,27 @@ def test_far_values_of_a_long_file_have_one_notice(echo):
         f"notice: 12 values far outside the training's range of 10 to 40, in lines {lines} and 2 more; "
         "first in a.csv, line 20001, column 'heat'"
     ]
+
+
+@pytest.mark.parametrize("form", [list, pd.DataFrame])
+def test_reset_clocks_and_lost_zones_are_named(echo, form):
+    model = echo([{"column": "at", "time": "days", "zone": "Europe/Vienna", "years": [2024, 2025]}])
+    rows = [{"at": at} for at in ("2031-01-01T08:00Z", "1970-01-01T00:00Z", "2024-06-01T08:00")]
+    assert model.predict(form(rows)).notices == [
+        "notice: 1 value far outside the training's range of 2024 to 2025; first in the table, row 2, column 'at'",
+        "notice: 1 time without a zone, counted as the local time of the training (Europe/Vienna); first in the table, "
+        "row 3, column 'at'",
+    ]
+    with pytest.raises(Refused, match="may be a Unix time"):
+        model.predict(form([{"at": 1718267340000}]))
+
+
+def test_parameters_that_would_have_no_effect_are_named(echo):
+    model = echo(SENSORS)
+    assert "names the column 'heet'" in model.predict(FRAME[:1], {"missing": "heet:99"}).notices[0]
+    assert "field 'missing' beside" in model.predict({"inputs": {"X": READINGS[:1]}, "missing": "20"}).notices[0]
+    with pytest.raises(Refused, match="missing is a list"):
+        model.predict(FRAME, {"missing": '{"heat": 99}'})
 
 
 def test_arrays_get_the_rules_for_missing_values(echo):
@@ -123,13 +147,18 @@ def test_columns_can_be_in_an_index_or_nested(echo):
         ({"instances": READINGS, "inputs": READINGS}, "only one of these"),
         ({"inputs": READINGS, "params": {"dates": "dmy"}}, "'params' is not read"),
         ({"columns": ["heat", "heat"], "data": READINGS}, "the same name"),
-        ({1, 2}, "has no header and 1 column"),
+        ({1, 2}, "has a set in the place of a number"),
+        ([Path("a.csv"), Path("b.csv")], "or pass one Path"),
+        ([[]], "row 1 has no cells"),
+        (io.StringIO("heat,damp"), "an open file"),
+        (FRAME.to_json() * 9, "such as json.loads"),
+        ("a" * 999, "no file or folder"),
     ],
-    ids=range(8),
+    ids=range(13),
 )
 def test_refusal_names_the_cause(echo, data, message):
     with pytest.raises(Refused, match=message):
-        echo(SENSORS).predict(data)
+        echo(SENSORS).predict(data, paths=True)
 
 
 def test_too_many_rows_are_refused_before_the_model_runs(echo, monkeypatch):
@@ -174,6 +203,11 @@ def test_empty_rows_of_texts_are_answered_or_named(opened):
     assert len(model.predict_file("a.csv", b"id,text\n1,fine\n,\n3,dull\n")) == 3
     answers = model.predict_file("a.txt", b"fine\n\ndull\n\n")
     assert (len(answers), answers.notices[0]) == (2, "left out: 1 empty row in a.txt, line 2")
+
+
+def test_tabs_win_over_the_commas_of_texts(opened):
+    model, pair = opened(models.Pair), ("a film?", "fine, 10,10,10 dull.")
+    assert model.predict_file("body.tsv", "\t".join(pair).encode()).records() == model.predict([pair]).records()
 
 
 def test_a_file_and_its_name_are_told_apart(opened, tmp_path, monkeypatch):

@@ -270,3 +270,7 @@ def test_openapi_document_is_valid_and_has_the_columns(model):
 def test_labels_of_the_rows_come_back(model):
     found = call(model, "/predict", json={"parcel 9": ROWS[0], "parcel 4": ROWS[1]}).json()
     assert (found["index"], labels(found)) == (["parcel 9", "parcel 4"], LABELS[:2])
+
+
+def test_repeated_parameter_is_refused(model):
+    assert "'missing' several times" in call(model, "/predict?missing=1&missing=2", json=ROWS).json()["detail"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -11,6 +12,8 @@ from polyshare.data.cells import dates, times, words, zones
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted, listed
 from polyshare.data.table import Table
+
+_UNIX_TIME = re.compile(r"\d{10}(\d{3}){0,3}(\.\d+)?")
 
 
 def times_of(
@@ -52,6 +55,11 @@ def days_of(
     order = next((one for one in (options.dates, trained) if one in fitting), None)
     days = found.days[order or fitting[0]]
     wrong = np.flatnonzero((np.isnan(days) & ~found.missing)[found.codes])
+    if len(wrong) and _UNIX_TIME.fullmatch(str(table.columns[name][int(wrong[0])])):
+        raise Unreadable(
+            f"{table.where(wrong[0], name)} is not a date, but may be a Unix time. Write it as 2024-01-31T17:30Z, as "
+            'pandas does with to_json(date_format="iso")'
+        )
     if len(wrong):
         raise Unreadable(
             f"{table.where(wrong[0], name)} is not a date like the others ({counted(len(wrong), 'such cell')}). Write "
@@ -107,6 +115,8 @@ def moments_of(
         shifts = _shifts(table, name, days, clocks, feature)
         further_days = np.where(shifts == 0, 0, (minutes + shifts) // zones.DAY)
         days, minutes = days + further_days, minutes + shifts - further_days * zones.DAY
+        if report is not None:
+            _note_local_times(table, name, clocks, feature, report)
     elif report is not None:
         _note_zones(table, name, clocks, report)
     return np.asarray(days + np.nan_to_num(times.hours_of(minutes, clocks.seconds)) / times.HOURS)
@@ -161,6 +171,25 @@ def _zone_problem(feature: Mapping[str, Any]) -> str:
         f"which can't be converted: the training data had {listed(offsets)}, and no zone's name. Write the local time "
         f"with such an offset, as in '2024-01-31 17:30 {listed(offsets[:1])}', or {without_zone}"
     )
+
+
+def without_zone(feature: Mapping[str, Any]) -> str:
+    """The end of the notice about times without a zone; empty if the model has no local time to count them in.
+
+    A caller may not know of the loss: numpy, for one, keeps only UTC of a time with a zone.
+    """
+    local = feature.get("zone") or ", ".join(feature.get("offsets", ()))
+    return f" without a zone, counted as the local time of the training ({local})" if local else ""
+
+
+def _note_local_times(
+    table: Table, name: str, clocks: times.Clocks, feature: Mapping[str, Any], report: ReadingReport
+) -> None:
+    is_local = ~np.isnan(clocks.minutes)
+    for _, rows in clocks.by_zone():
+        is_local[rows] = False
+    if len(rows := np.flatnonzero(is_local)):
+        report.count(len(rows), "time", without_zone(feature), table.where(rows[0], name), (table.file, name))
 
 
 def _note_zones(table: Table, name: str, clocks: times.Clocks, report: ReadingReport) -> None:

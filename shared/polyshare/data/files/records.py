@@ -115,6 +115,8 @@ def of_frame(file: str, frame: Any, report: ReadingReport) -> Table:
 
 def _of_series(series: Any) -> Cells:
     """A column of pandas as numbers or strings, with nulls."""
+    if series.dtype.name.startswith("Sparse"):
+        series = series.sparse.to_dense()
     if series.dtype.kind in "fiu":
         return pa.table([pa.array(series)], ["cells"])[0]
     if series.dtype == object or series.dtype == "string":

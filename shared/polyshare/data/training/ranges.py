@@ -1,4 +1,4 @@
-"""Records the bounds of the training rows on the features of numbers.
+"""Records the bounds of the training rows on the features of numbers and dates.
 
 Everybody who can read a model sees its bounds. So they leave out the most extreme values, and are rounded.
 """
@@ -6,6 +6,7 @@ Everybody who can read a model sees its bounds. So they leave out the most extre
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from decimal import ROUND_CEILING, ROUND_FLOOR, Decimal
 
 import numpy as np
@@ -29,16 +30,30 @@ def with_bounds(features: Encoding, x: np.ndarray) -> Encoding:
 
 
 def _bounded(feature: Feature, column: np.ndarray) -> Feature:
+    values = column[np.isfinite(column)]
+    if feature.get("time") == "days":
+        return _widened(feature, "years", _years(values))
     if encoding.kind_of(feature) != "numbers":
         return feature
-    values = column[np.isfinite(column)]
     if not len(values) or time_column.keeps_growing(values, feature["column"]):
         return feature
-    found = _bounds(_without_rare_codes(values))
+    return _widened(feature, "bounds", _bounds(_without_rare_codes(values)))
+
+
+def _widened(feature: Feature, key: str, found: Sequence[float] | None) -> Feature:
     if found is None:
         return feature
-    both = [*found, *feature.get("bounds", ())]
-    return {**feature, "bounds": [min(both), max(both)]}
+    both = [*found, *feature.get(key, ())]
+    return {**feature, key: [min(both), max(both)]}
+
+
+def _years(days: np.ndarray) -> list[int] | None:
+    """The first and the last year of these days since 1970, without the extremes; None if there are too few."""
+    if len(days) < _MIN_VALUES:
+        return None
+    trimmed = min(max(_MIN_TRIMMED, len(days) // _VALUES_PER_TRIMMED), len(days) // _MIN_VALUES)
+    ends = np.floor(np.sort(days)[[trimmed, -1 - trimmed]]).astype("datetime64[D]")
+    return [1970 + int(year) for year in ends.astype("datetime64[Y]").astype(int)]
 
 
 def _without_rare_codes(values: np.ndarray) -> np.ndarray:

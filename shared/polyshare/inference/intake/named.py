@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from polyshare.data.files import documents, records
 from polyshare.data.files.sources import naming
-from polyshare.data.report import Refused, listed
+from polyshare.data.report import Refused, Topic, listed
 from polyshare.inference.files import Given
 from polyshare.inference.intake import arrays, objects, unnamed
 from polyshare.inference.intake.call import Call, Taken, Tensors
@@ -31,6 +31,8 @@ def take(call: Call, data: object) -> Taken:
         return _of_fields(call, data)
     if isinstance(data, os.PathLike):
         return Taken(Given.at(Path(data)))
+    if isinstance(data, io.IOBase):
+        raise Refused("the input is an open file: pass its Path, or the bytes of an image or a sound")
     if objects.is_pandas(data):
         return _of_frame(call, data)
     if objects.is_pandas(data, "Series"):
@@ -43,8 +45,6 @@ def take(call: Call, data: object) -> Taken:
         return unnamed.of_array(call, array)
     if isinstance(data, tuple) and unnamed.is_pair(call, data):
         return _of_items(call, [data])
-    if isinstance(data, io.IOBase):
-        raise Refused("the input is an open file: pass its Path, or the bytes of an image or a sound")
     items = list(data) if isinstance(data, Iterator) else objects.items(data)
     return _of_items(call, [data] if items is None else items)
 
@@ -100,6 +100,8 @@ def _of_fields(call: Call, fields: Mapping[Any, Any]) -> Taken:
         with naming(call.file):
             return _of_arrow(call, pa.table({name: pa.array(cells, from_pandas=True) for name, cells in named.items()}))
     document = objects.plain(named)
+    if has_columns and call.model.samples:
+        document = _with_repeated_texts(call, document)
     with naming(call.file):
         found = documents.with_columns(document, call.model.is_column) if has_columns else _inner(call, document)
     call.check_count(found.size)
@@ -112,7 +114,9 @@ def _of_wrapped(call: Call, named: dict[str, Any], wrappers: list[str]) -> Taken
     if len(wrappers) > 1:
         raise Refused(f"{call.file} has rows in each of {listed(wrappers)}: send only one of these fields")
     if isinstance(named.get("params"), Mapping) and named["params"]:
-        raise Refused("the field 'params' is not read: pass the parameters beside the data, or in the query")
+        raise Refused("the field 'params' is not read. Pass each parameter like this: --param dates=dmy")
+    if others := [repr(name) for name in named if name not in (*wrappers, "params", "signature_name")]:
+        call.report.add(Topic.LEFT_OUT, f"field {listed(others)} beside {wrappers[0]!r}, which the model doesn't use")
     inner = named[wrappers[0]]
     if isinstance(inner, Mapping):
         if any(name in inner for name in _WRAPPERS):
@@ -133,6 +137,15 @@ def _inner(call: Call, document: documents.Document) -> documents.Found:
     if has_one_kind or call.model.takes == "rows":  # else a row's list could be answered instead of the row
         return documents.of_any_form(document)
     return documents.Found([document], 1)
+
+
+def _with_repeated_texts(call: Call, document: documents.Document) -> documents.Document:
+    """One query with a list of passages stands for a pair with each of them."""
+    own = {name: value for name, value in document.items() if call.model.is_column(name)}
+    count = next((len(value) for value in own.values() if isinstance(value, list)), None)
+    if count is None:
+        return document
+    return document | {name: [value] * count for name, value in own.items() if isinstance(value, str)}
 
 
 def _common_index(columns: Mapping[str, Any]) -> Any:
@@ -179,9 +192,15 @@ def _of_items(call: Call, items: list[Any]) -> Taken:
         raise call.no_rows()
     if objects.are_plain_rows(items):
         return Taken(call.rows(items))
+    if all(_is_column_of_frame(call, item) for item in items):
+        return _of_fields(call, objects.by_name((series.name, series) for series in items))
     if objects.fields(items[0]) is not None:
         return _of_named_rows(call, items)
     return unnamed.of_items(call, items)
+
+
+def _is_column_of_frame(call: Call, item: Any) -> bool:
+    return objects.is_pandas(item, "Series") and isinstance(item.name, str) and call.model.is_column(item.name)
 
 
 def _of_named_rows(call: Call, items: list[Any]) -> Taken:

@@ -47,7 +47,7 @@ def fields(data: Any) -> Mapping[Any, Any] | None:
     if isinstance(data, (*_SCALARS, type)):
         return None
     if is_pandas(data, "Series"):
-        return None if _has_positions(data) else _of_pairs(zip(data.index, data.array, strict=True))
+        return None if _has_positions(data) else by_name(zip(data.index, data.array, strict=True))
     if dataclasses.is_dataclass(data):
         return {field.name: getattr(data, field.name) for field in dataclasses.fields(data)}
     if isinstance(data, types.SimpleNamespace):
@@ -58,7 +58,7 @@ def fields(data: Any) -> Mapping[Any, Any] | None:
     if hasattr(data, "__struct_fields__"):  # of msgspec
         return {name: getattr(data, name) for name in data.__struct_fields__}
     if hasattr(data, "keys") and hasattr(data, "__getitem__"):  # such as a row of sqlite3
-        return _of_pairs((name, data[name]) for name in data.keys())  # noqa: SIM118
+        return by_name((name, data[name]) for name in data.keys())  # noqa: SIM118
     return None
 
 
@@ -74,7 +74,7 @@ def array(data: Any) -> np.ndarray | None:
         return np.where(np.ma.getmaskarray(data), np.array(None), data.data.astype(object))
     if hasattr(data, "toarray"):  # of scipy.sparse
         data = data.toarray()
-    if hasattr(data, "detach"):  # of PyTorch
+    if hasattr(data, "detach") and hasattr(data, "cpu"):  # of PyTorch
         data = data.detach().cpu()
     return np.asarray(data) if hasattr(data, "__array__") else None
 
@@ -123,7 +123,7 @@ def is_missing(cell: object) -> bool:
 
 def named_by_texts(row: Mapping[Any, Any]) -> dict[str, Any]:
     """Raises Refused if two names differ only in their type."""
-    return _of_pairs((str(name), value) for name, value in row.items())
+    return by_name((str(name), value) for name, value in row.items())
 
 
 def _cell(value: Any) -> Any:
@@ -148,7 +148,8 @@ def _has_positions(series: Any) -> bool:
     return bool(series.index.equals(sys.modules["pandas"].RangeIndex(len(series))))
 
 
-def _of_pairs(pairs: Iterable[tuple[Any, Any]]) -> dict[Any, Any]:
+def by_name(pairs: Iterable[tuple[Any, Any]]) -> dict[Any, Any]:
+    """Raises Refused if a name occurs twice."""
     found = {}
     for name, value in pairs:
         if name in found:

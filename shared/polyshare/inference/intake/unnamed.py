@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from polyshare.data.files import records
 from polyshare.data.files.sources import Source, naming
-from polyshare.data.object_rows import ObjectRows
+from polyshare.data.object_rows import CELLS, ObjectRows
 from polyshare.data.report import Refused
 from polyshare.inference.files import Given, require
 from polyshare.inference.intake import arrays, objects
@@ -92,12 +92,13 @@ def _past_preprocessor(call: Call, array: np.ndarray) -> Taken:
 def _of_cells(call: Call, items: list[Any]) -> Taken:
     """Cells without names: several rows, the model's only column, or one row."""
     is_flat = not isinstance(items[0], list)
+    _check_cells(call, items[:1] if is_flat else items[0])
     if is_flat and call.model.takes == "rows" and len(call.model.columns) == 1:
         return Taken(call.rows([dict.fromkeys(call.model.columns, cell) for cell in items]))
     if is_flat:
         items = [[text] for text in items] if call.model.samples else [items]
     for number, row in enumerate(items, 1):
-        if not isinstance(row, list) or len(row) != len(items[0]) or not row:
+        if not isinstance(row, list) or len(row) != len(items[0]):
             raise Refused(f"{call.file}, row {number} doesn't have the same columns as row 1")
     if call.model.samples and arrays.are_numbers(items):
         return _past_preprocessor(call, np.array(items).squeeze(1) if is_flat else np.array(items))
@@ -109,6 +110,18 @@ def _of_cells(call: Call, items: list[Any]) -> Taken:
         return of_array(call, arrays.of(items, call.only_input(), call.file))
     names = tuple(map(str, range(len(items[0]))))
     return Taken(ObjectRows(call.file, names, [dict(zip(names, row, strict=True)) for row in items], False))
+
+
+def _check_cells(call: Call, cells: list[Any]) -> None:
+    """Refuse a first row that is no row, before its width gets the blame."""
+    if not cells:
+        raise Refused(f"{call.file}, row 1 has no cells")
+    for cell in cells:
+        if not isinstance(cell, CELLS):
+            raise Refused(
+                f"the input has a {type(cell).__name__} in the place of a number, a text or a date. Pass the model's "
+                f"{call.model.takes} in a list, an array or a frame, or pass one Path"
+            )
 
 
 def is_pair(call: Call, data: tuple[object, ...]) -> bool:

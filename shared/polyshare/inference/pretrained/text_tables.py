@@ -27,9 +27,10 @@ from polyshare.data.table import Table, as_text, texts
 _PAIRS = (
     ("question", "context"), ("text", "text_pair"), ("sentence1", "sentence2"), ("premise", "hypothesis"),
     ("question1", "question2"), ("query", "passage"), ("query", "document"), ("question", "passage"),
+    ("query", "text"), ("query", "texts"), ("query", "passages"), ("query", "documents"),
 )  # fmt: skip
 _NAMES = ("text", "sentence", "review", "prompt")  # of a column of texts
-_HALVES = tuple(dict.fromkeys(name for pair in _PAIRS for name in pair if name not in _NAMES))
+_HALVES = tuple(dict.fromkeys(name for pair in _PAIRS for name in pair if name not in (*_NAMES, "texts")))
 _TASKS_OF_PAIRS = ("question-answering", "score")
 USUAL_NAMES = (*_NAMES, *itertools.chain(*_PAIRS))
 _NAME = re.compile(r"(?!.{41})(\S+ ){0,2}\S*(?<![.!?。！？])")  # of any column: up to three words, and no sentence
@@ -57,10 +58,14 @@ def read(
         ]
         if not head:
             raise Unreadable(f"{source.name} is empty")
+        if source.suffix in (".tsv", ".txt") and all("\t" in line for line in head):
+            options = replace(options, separator="\t")  # the texts have commas
         if names := _known_header(head, known):
             expected = Expected(names=names)
         elif _is_list(source, options, head):
             return _list(source, _filled_lines(source, text, options, report), most)
+        elif len(head) == 1 and options.separator and options.header is None:  # a header alone would be no input
+            options = replace(options, header=False)
         elif not _has_columns(head):
             options, expected = replace(options, separator=_NO_SEPARATOR), Expected(texts=True)
     tables = _tables(source, options, report, expected, most)

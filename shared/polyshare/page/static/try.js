@@ -95,6 +95,12 @@ const localTime = ({ zone, offsets }) => {
   return offsets ? `time at ${offsets.join(" or ")}` : "";
 };
 
+const noteIfFar = (value, { column, at, bounds, years }) => {
+  if (!limits[at]) return;
+  const [lowest, highest] = limits[at];
+  if (value < lowest || value > highest) notices.add(`${column} is far outside the training's range of ${(bounds ?? years).join(" to ")}`);
+};
+
 const timeField = (column, features) => {
   const [{ at, time, missing }] = features;
   const input = make("input", { type: "date" });
@@ -102,7 +108,11 @@ const timeField = (column, features) => {
   const fill = (row) => { input.valueAsNumber = Math.round((row[at] ?? NaN) * (time === "hour" ? 3600 : 86400)) * 1000; };
   const values = () => {
     if (input.validity.badInput) throw new Error(`${column} is not a date.`);
-    if (input.value) return features.map((one) => timeFeature(new Date(input.valueAsNumber), one));
+    if (input.value) {
+      const found = features.map((one) => timeFeature(new Date(input.valueAsNumber), one));
+      noteIfFar(found[0], features[0]);
+      return found;
+    }
     if (missing === undefined) throw new Error(`${column} needs a value.`);
     notices.add(`${column} is empty: the model got the training median`);
     return features.map((one) => one.missing ?? 0);
@@ -110,22 +120,20 @@ const timeField = (column, features) => {
   return { input, fill, values, hint: localTime(features[0]) };
 };
 
-const numberField = (column, [{ at, unit, missing, bounds }]) => {
+const numberField = (column, [feature]) => {
+  const { at, unit, missing } = feature;
   const input = make("input", { type: "text" });
   const missingCodes = codesByColumn[column];
   if (missing !== undefined) input.placeholder = `median: ${Number(missing.toPrecision(6))}`;
   const fill = ({ [at]: cell }) => { input.value = cell !== null && unit === "%" ? `${Number((cell * 100).toPrecision(15))}%` : cell ?? ""; };
-  const noteIfFar = (value) => {
-    if (!limits[at]) return value;
-    const [lowest, highest] = limits[at];
-    if (value < lowest || value > highest) notices.add(`${column} is far outside the training's range of ${bounds.join(" to ")}`);
-    return value;
-  };
   const values = () => {
     const typed = input.value.trim();
     if (typed && !missingCodes.includes(typed)) {
       const value = number(column, typed, unit);
-      if (!missingCodes.some((code) => code && Number(code) === value)) return [noteIfFar(value)];
+      if (!missingCodes.some((code) => code && Number(code) === value)) {
+        noteIfFar(value, feature);
+        return [value];
+      }
     }
     if (missing === undefined && refusesNaN) throw new Error(`${column} needs a value.`);
     notices.add(`${column} is ${typed ? "missing" : "empty"}: the model got ${missing === undefined ? "a missing value" : "the training median"}`);

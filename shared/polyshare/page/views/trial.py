@@ -76,7 +76,8 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
 
 def _limits(feature: Feature) -> tuple[float, float] | None:
     """JSON has no infinity."""
-    found = bounds.limits({"bounds": feature.bounds})
+    stated = {"bounds": feature.bounds, "years": feature.years}
+    found = bounds.limits_of_days(stated) if feature.years else bounds.limits(stated)
     return found if all(map(math.isfinite, found)) else None
 
 

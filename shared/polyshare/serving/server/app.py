@@ -146,7 +146,7 @@ class Application:
         return _Route(_ROUTES[path][method], named)
 
     def _answer(self, route: _Route, request: RequestHead, body: bytes, log: RequestLog) -> Response:
-        query = dict(QueryParams(request.query)) if request.query else {}
+        query = _parameters(request.query) if request.query else {}
         while True:
             model = self._current()
             if route.model_path:
@@ -181,6 +181,15 @@ class _WrongMethod(NotAllowed):
     def __init__(self, method: str, allowed: str) -> None:
         super().__init__(f"{method} is not allowed here; allowed: {allowed}")
         self.allowed = allowed
+
+
+def _parameters(query: bytes) -> dict[str, str]:
+    """Raises Invalid if one has several values, because only one would count."""
+    found: dict[str, str] = {}
+    for name, value in QueryParams(query).multi_items():
+        if found.setdefault(name, value) != value:
+            raise Invalid(f"the query has {name[:80]!r} several times: give it once, with commas between its items")
+    return found
 
 
 def _refusal(error: Exception, request: RequestHead, log: RequestLog) -> Response:
