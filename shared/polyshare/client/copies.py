@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -24,8 +24,18 @@ from polyshare.verify.lineage import proven_name
 from polyshare.verify.report import CheckName
 
 
+@dataclass(frozen=True, slots=True)
+class Revocation:
+    name: str  # of the revoked asset
+    reason: str = ""
+
+
 class Revoked(Conflict):
-    """The version, or one of its sources, is revoked."""
+    """The version, or one of its sources, is revoked. `revocations` has the revoked contracts."""
+
+    def __init__(self, message: str, revocations: Mapping[str, Revocation] = {}) -> None:
+        super().__init__(message)
+        self.revocations = revocations
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,11 +56,21 @@ class Policy:
 
     def refuse_revoked(self, name: str, report: Report) -> None:
         """Raises Revoked, even if the registry's revocation is not on the ledger yet."""
-        if report.revoked is not None:
-            raise Revoked(f"{name} is revoked: {report.revoked.reason or 'the registry gives no reason'}")
-        if report.revoked_sources and not self.allow_revoked:
-            sources = ", ".join(report.revoked_sources)
-            raise Revoked(f"{name} was made from a revoked source, {sources}: --allow-revoked accepts that")
+        own = {}
+        if report.revoked is not None and report.document is not None:
+            own[report.document.address] = Revocation(name, report.revoked.reason)
+        sources = dict(zip(report.revoked_contracts, map(Revocation, report.revoked_sources), strict=True))
+        self.refuse(name, own, sources)
+
+    def refuse(self, name: str, own: Mapping[str, Revocation], sources: Mapping[str, Revocation]) -> None:
+        """Raises Revoked if these revocations of a version and of its sources, by contract, forbid its use."""
+        for revocation in own.values():
+            raise Revoked(
+                f"{name} is revoked: {revocation.reason or 'the registry gives no reason'}", {**sources, **own}
+            )
+        if sources and not self.allow_revoked:
+            names = ", ".join(source.name for source in sources.values())
+            raise Revoked(f"{name} was made from a revoked source, {names}: --allow-revoked accepts that", sources)
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,13 +117,24 @@ class CopiedRegistry:
     def check(self, ref: str) -> AssetDocument:
         """The proven document of a reference. Raises Revoked, or as `documents.check` does."""
         document, report = documents.check(self.connection, ref, proven=True, max_age=self.policy.max_age)
-        name = _identify(document)[0]
+        name = identify(document)[0]
         self.policy.refuse_revoked(name, report)
         for check in report.checks:
             lacks_signer = check.is_named(CheckName.SIGNATURE) and check.needed and check.outcome != Outcome.PROVEN
             if lacks_signer:  # a translation has no signature of its own
                 raise Undecided(f"{name} is not verified: {check.detail}")
         return document
+
+    def wanted(self, ref: str, known: Copy | None) -> AssetDocument:
+        """The proven document of the asset to copy for a reference. Raises as `check` and `translation` do."""
+        document = self.check(ref)
+        if not self.onnx:
+            return document
+        if known is not None and known.contract.lower() == document.address.lower():
+            is_unchanged = queries.status(self.connection, document.id).translation == known.document.id
+            if is_unchanged:  # this spares two proofs
+                return known.document
+        return self.translation(document)
 
     def proven_again(self, copy: Copy) -> Copy:
         """The copy with the time of a new proof, or unchanged if there is none. Raises Revoked.
@@ -132,7 +163,7 @@ class CopiedRegistry:
 
     def translation(self, document: AssetDocument) -> AssetDocument:
         """A model's translation, or the document itself if it is one. Raises Invalid, or Conflict if there is none."""
-        name = _identify(document)[0]
+        name = identify(document)[0]
         if document.kind == Kind.DATASET.label:
             raise Invalid(f"{name} is a dataset, not a model")
         if document.kind == Kind.TRANSLATION.label:
@@ -148,7 +179,7 @@ class CopiedRegistry:
         with suppress(PolyshareError):
             stated = queries.document(self.connection, copy.document.id).revoked
         if stated is not None:
-            raise Revoked(f"{copy.version} is revoked: {stated.reason}")
+            self.policy.refuse(copy.version, {copy.document.address: Revocation(copy.version, stated.reason)}, {})
 
 
 def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
@@ -168,7 +199,7 @@ def _copy(folder: Path, report: Report, policy: Policy) -> Copy:
     document = report.document
     if document is None:
         raise Undecided(f"{folder} is not a fetched folder: {_reason(report, Outcome.OPEN)}")
-    version, contract = _identify(document)
+    version, contract = identify(document)
     policy.refuse_revoked(version, report)
     if report.verdict != "verified" or report.time is None:
         raise Undecided(f"{version} is not verified: {_reason(report, Outcome.OPEN)}")
@@ -179,7 +210,7 @@ def _reason(report: Report, outcome: Outcome) -> str:
     return next((one.detail for one in report.checks if one.needed and one.outcome == outcome), report.summary)
 
 
-def _identify(document: AssetDocument) -> tuple[str, str]:
+def identify(document: AssetDocument) -> tuple[str, str]:
     """The name and the contract of a checked document's version: for a translation, those of its model."""
     if document.kind != Kind.TRANSLATION.label:
         return reference_of(document), document.address

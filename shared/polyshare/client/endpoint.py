@@ -7,6 +7,7 @@ import secrets
 import time
 import urllib.parse
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple, TypeVar
 
@@ -50,6 +51,10 @@ class Endpoint:
     def traced(self) -> Endpoint:
         """A copy whose calls all belong to one new trace."""
         return Endpoint(self.profile, self.connections, secrets.token_hex(16), self._session)
+
+    def anonymous(self) -> Endpoint:
+        """A copy that sends no token."""
+        return Endpoint(replace(self.profile, token="", renewal={}), self.connections, self._trace)
 
     def call(
         self,

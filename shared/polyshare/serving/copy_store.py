@@ -19,6 +19,7 @@ from polyshare.client.copies import Copy
 from polyshare.disk.private_files import sync, write_private
 from polyshare.domain import decoding
 from polyshare.errors import Conflict
+from polyshare.serving.recalls import Recalls
 from polyshare.verify import Outcome
 from polyshare.verify.document import DOCUMENT
 from polyshare.verify.local_files import identify
@@ -48,11 +49,13 @@ class _List(msgspec.Struct):
 class CopyStore:
     """The copies of what `following` describes. Only the list decides, and it changes in one atomic step.
 
-    The folder belongs to one store at a time. Raises Conflict if another one has it.
+    The folder belongs to one store at a time. Raises Conflict if another one has it. The `recalls` are those of
+    the whole `cache`, which can have several stores.
     """
 
-    def __init__(self, folder: Path, following: str) -> None:
+    def __init__(self, folder: Path, following: str, cache: Path | None = None) -> None:
         self._folder, self._following = folder, following
+        self.recalls = Recalls((cache or folder) / "recalls")
         folder.mkdir(parents=True, exist_ok=True)
         self._lock = filelock.FileLock(folder / "lock", thread_local=False)  # is released with the store
         try:
@@ -67,7 +70,7 @@ class CopyStore:
         numbers = itertools.count(1)
         while True:
             with suppress(Conflict):
-                return cls(parent / f"copies-{name}-{next(numbers)}", following)
+                return cls(parent / f"copies-{name}-{next(numbers)}", following, parent)
 
     def folder_of(self, asset: UUID | str) -> Path:
         return self._folder / str(asset)

@@ -1,11 +1,11 @@
 """Follows a reference such as `acme/late@production`: changes over to each new version, and obeys recalls.
 
-Each poll has three steps, and the failure of one does not stop the next:
+The follower alone decides which copy may be used. A copy may be used if it is verified, if the cache knows no recall
+of it, and if its newest proof is young enough. Three loops work on this state, and none waits for another:
 
-1. Check that the version in use is not revoked.
-2. If no version is in use, take the newest stored copy. This needs no network.
-3. If the reference points to another version, download, verify and prepare it. That runs in a thread, so that a long
-   download delays no recall.
+- `tick` applies the clock, and the recalls that other processes have learned. It needs no network.
+- `check_recall` gets a new proof of the copy in use. It needs no token.
+- `follow` downloads, verifies and prepares what the reference points to.
 """
 
 from __future__ import annotations
@@ -27,10 +27,11 @@ from polyshare.verify.report import minute
 
 _T = TypeVar("_T")
 _COPIES = 2  # the version in use, and the one before
+_TICK_SECONDS = 0.25
 _SAVE_SECONDS = 60  # a newer proof is noted on disk at most this often, which spares flash memory
 _RETRY_SECONDS = 60.0  # until a version that failed to verify or to load is tried again
 _TEMPORARY = (Unavailable, Undecided, Conflict)
-_FOLLOW, _ANNOUNCE = "get the current version", "announce the change"  # steps, as the log names them
+_FOLLOW = "get the current version"  # a step, as the log names it
 _log = logging.getLogger("polyshare")
 
 
@@ -41,11 +42,12 @@ class _Prepared(Generic[_T]):
 
 
 class Follower(Generic[_T]):
-    """One thread polls; any thread can call `current`.
+    """Any thread can call `current`.
 
     Args:
         prepare: Makes a verified copy usable, for example by loading its model. If it raises, the copy is not used.
-        changed: Receives each new value, or None while there is none. If it raises, the next poll calls it again.
+        changed: Receives each new value, or None while there is none. It must return at once. If it raises, the next
+            tick calls it again.
         fall_back: After a revocation, use the version before.
     """
 
@@ -62,11 +64,14 @@ class Follower(Generic[_T]):
         self._registry, self._ref, self._store, self._fall_back = registry, ref, store, fall_back
         self._prepare, self._changed = prepare, changed
         self._trust_root = registry.trust_root()
+        self._patience: float | None = None  # for a proof, before a stored copy is used without one
+        self._failures: dict[str, Exception] = {}  # the last one of each step
+        self._ready: _Prepared[_T] | None = None  # downloaded, but not in use yet
+        self._failed: tuple[str, float, Exception] | None = None  # an asset, the time of its next try, and the cause
+        self._resuming = threading.Lock()
+        self._lock = threading.RLock()  # of the fields below; it is never held during a request
         self._kept = store.read()
         self._active: _Prepared[_T] | None = None  # of the first kept copy
-        self._download: Future[_Prepared[_T]] | None = None
-        self._retry_at: dict[str, float] = {}  # by contract
-        self._failures: dict[str, Exception] = {}  # the last one of each step
         self._recall: Revoked | None = None
         self._announced: list[_T | None] = []  # the last argument of `changed`
 
@@ -81,40 +86,37 @@ class Follower(Generic[_T]):
         return active.value
 
     def start(self, interval: float) -> None:
-        """Poll until the first download ends. Raises its error if there is no copy, and waiting will not help."""
-        self.poll(0 if self._kept else interval)
-        while self._active is None and self._is_downloading():
-            self.poll(interval)
+        """Take a stored copy, or else download the first. Raises the download's error if waiting will not help."""
+        self._patience = interval
+        self.check_recall()
+        if self._active is None and self._recall is None:
+            self.follow()
         failure = self._failures.get(_FOLLOW)
         if self._active is None and failure is not None and not isinstance(failure, _TEMPORARY):
             raise failure
 
     def run(self, interval: float) -> NoReturn:
-        """Poll every `interval` seconds."""
-        while True:
-            if not self._is_downloading():  # otherwise the poll waits
-                time.sleep(interval)
-            self.poll(interval)
+        """Ask the registry every `interval` seconds."""
+        for step in (self.check_recall, self.follow):  # an executor would delay the exit
+            threading.Thread(target=_repeat, args=(step, interval), name=step.__name__, daemon=True).start()
+        _repeat(self.tick, _TICK_SECONDS)
 
-    def poll(self, patience: float | None = None) -> None:
-        """Do each step once, and wait for a download for at most `patience` seconds. Failures are logged."""
-        self._attempt("check for a recall", self._check_recall)
+    def tick(self) -> None:
+        self._attempt("obey a recall", self._drop_recalled)
+        self._attempt("announce the change", self._announce)
+
+    def check_recall(self) -> None:
+        """Prove the copy in use again. If there is none, take the newest stored one."""
+        self._attempt("check for a recall", self._prove_again)
         self._attempt("use the last copy", self._resume)
-        self._attempt(_ANNOUNCE, self._announce)
+        self.tick()
+
+    def follow(self) -> None:
         before = self._active
-        self._attempt(_FOLLOW, lambda: self._follow(patience))
+        self._attempt(_FOLLOW, self._follow)
+        self.tick()
         if self._active is not before:
-            self._attempt(_ANNOUNCE, self._announce)
-            self._attempt("delete old copies", lambda: self._store.tidy(one.id for one in self._kept))
-
-    def _why_unavailable(self) -> str:
-        recall, failure = self._recall, self._failures.get(_FOLLOW)
-        if recall and failure and not isinstance(failure, Revoked):
-            return f"{recall}; can't {_FOLLOW}: {failure}"
-        return str(recall or failure or "it is being downloaded")
-
-    def _is_downloading(self) -> bool:
-        return self._download is not None and _FOLLOW not in self._failures
+            self._attempt("delete old copies", self._tidy)
 
     def _attempt(self, step: str, action: Callable[[], None]) -> None:
         try:
@@ -128,95 +130,153 @@ class Follower(Generic[_T]):
             if self._failures.pop(step, None) is not None:
                 _log.info("recovered: the attempt to %s succeeded", step)
 
-    def _check_recall(self) -> None:
-        if self._active is None:
+    def _why_unavailable(self) -> str:
+        recall, failure = self._recall, self._failures.get(_FOLLOW)
+        if recall and failure and not isinstance(failure, Revoked):
+            return f"{recall}; can't {_FOLLOW}: {failure}"
+        return str(failure or recall or "it is being downloaded")
+
+    def _prove_again(self) -> None:
+        with self._lock:
+            active, kept = self._active, self._kept
+        if active is None:
             return
         try:
-            copy = self._registry.proven_again(self._active.copy)
+            copy = self._registry.proven_again(active.copy)
         except Revoked as recall:
-            self._obey(recall)
+            self._learn(recall, kept)
             return
-        self._active = replace(self._active, copy=copy)
-        if copy.proven_at >= self._kept[0].proven_at + _SAVE_SECONDS:
-            self._keep([Kept.of(copy), *self._kept[1:]])
+        with self._lock:
+            if self._active is active:
+                self._active = replace(active, copy=copy)
+                if copy.proven_at >= self._kept[0].proven_at + _SAVE_SECONDS:
+                    self._keep([Kept.of(copy), *self._kept[1:]])
 
     def _resume(self) -> None:
-        while self._active is None and self._kept:
-            newest = self._kept[0]
-            try:
-                copy = verified(self._store.folder_of(newest.id), self._trust_root, self._registry.policy)
-                copy = self._registry.proven_again(replace(copy, proven_at=max(copy.proven_at, newest.proven_at)))
-            except Revoked as recall:
-                self._obey(recall)
-            else:
-                self._use(_Prepared(copy, self._prepare(copy)))
+        with self._resuming:
+            while self._active is None and (kept := self._kept):
+                try:
+                    prepared = self._stored(kept[0])
+                    with self._lock:
+                        if self._kept is kept:
+                            self._use(prepared, kept)
+                except Revoked as recall:
+                    self._learn(recall, kept)
 
-    def _obey(self, recall: Revoked) -> None:
-        _log.warning("recalled: %s", recall)
-        self._recall, self._active = recall, None
+    def _stored(self, kept: Kept) -> _Prepared[_T]:
+        """Verify a stored copy again, and prepare it. Raises Revoked."""
+        copy = verified(self._store.folder_of(kept.id), self._trust_root, self._registry.policy)
+        copy = replace(copy, proven_at=max(copy.proven_at, kept.proven_at))
+        self._check_known(copy.document)
+        copy = _within(self._patience, partial(self._registry.proven_again, copy)) or copy
+        return _Prepared(copy, self._prepare(copy))
+
+    def _follow(self) -> None:
         try:
-            self._keep(self._kept[1:] if self._fall_back else [])
-        except OSError:
-            self._store.forget()  # this works on a full disk, and the list must not name a revoked copy
+            wanted = self._wanted(self._active)
+            if _is_copy_of(self._active, wanted):
+                self._ready = None
+                return
+            if not _is_copy_of(self._ready, wanted):
+                self._ready = self._download(wanted)
+                wanted = self._wanted(self._ready)  # the alias may have moved on meanwhile
+            if self._ready is not None and _is_copy_of(self._ready, wanted):
+                self._change_over(self._ready)
+                self._ready = None
+        except Revoked as recall:
+            self._save(recall)
             raise
 
-    def _follow(self, patience: float | None) -> None:
-        if self._download is not None:
-            wait([self._download], patience)
-        wanted = self._registry.check(self._ref)
-        if self._download is None and not self._is_in_use(wanted):
-            self._begin_download(wanted, patience)
-        if self._download is not None and self._download.done():
-            download, self._download = self._download, None
-            if _is_copy_of(download.result().copy, wanted):  # otherwise the alias has moved on meanwhile
-                self._change_over(download.result())
+    def _wanted(self, known: _Prepared[_T] | None) -> AssetDocument:
+        """The document of the asset to copy. Raises Revoked also if only the cache knows the recall."""
+        wanted = self._registry.wanted(self._ref, known.copy if known else None)
+        try:
+            self._check_known(wanted)
+        except Revoked as recall:
+            memory = f"The registry no longer says so, but {self._store.recalls.folder} does: use another version"
+            raise Revoked(f"{recall}. {memory}") from recall
+        return wanted
 
-    def _is_in_use(self, document: AssetDocument) -> bool:
-        return self._active is not None and _is_copy_of(self._active.copy, document)
-
-    def _begin_download(self, document: AssetDocument, patience: float | None) -> None:
-        if time.monotonic() < self._retry_at.get(document.address, 0) and _FOLLOW in self._failures:
-            raise self._failures[_FOLLOW].with_traceback(None)
-        download: Future[_Prepared[_T]] = Future()
-
-        def work() -> None:
-            try:
-                copy = self._registry.download(document, partial(self._store.make_room, copies=self._kept))
-                self._store.make_durable(copy)
-                download.set_result(_Prepared(copy, self._prepare(copy)))
-            except Exception as error:
-                if not isinstance(error, _TEMPORARY):
-                    self._retry_at = {document.address: time.monotonic() + _RETRY_SECONDS}
-                download.set_exception(error)
-
-        self._download = download
-        threading.Thread(target=work, name="download", daemon=True).start()  # an executor would delay the exit
-        wait([download], patience)
+    def _download(self, document: AssetDocument) -> _Prepared[_T]:
+        if self._failed is not None:
+            asset, next_try, cause = self._failed
+            if asset == document.id and time.monotonic() < next_try:
+                raise cause.with_traceback(None)
+        try:
+            copy = self._registry.download(document, partial(self._store.make_room, copies=self._kept))
+            self._store.make_durable(copy)
+            return _Prepared(copy, self._prepare(copy))
+        except _TEMPORARY:
+            raise
+        except Exception as error:
+            self._failed = document.id, time.monotonic() + _RETRY_SECONDS, error
+            raise
 
     def _change_over(self, prepared: _Prepared[_T]) -> None:
         new = Kept.of(prepared.copy)
-        kept = [new, *(one for one in self._kept if one.contract != new.contract)][:_COPIES]
-        self._store.write(kept)
-        self._kept = kept
-        self._use(prepared)
+        with self._lock:
+            others = [kept for kept in self._kept if kept.contract != new.contract]
+            self._use(prepared, [new, *others][:_COPIES])
 
-    def _use(self, prepared: _Prepared[_T]) -> None:
-        self._active, self._recall = prepared, None
+    def _use(self, prepared: _Prepared[_T], kept: list[Kept]) -> None:
+        """The only way for a copy to come into use. Raises Revoked."""
+        self._check_known(prepared.copy.document)
+        if kept != self._kept:
+            self._store.write(kept)
+        self._kept, self._active, self._recall = kept, prepared, None
         _log.info("using %s", prepared.copy.version, extra={"fields": {"contract": prepared.copy.contract}})
+
+    def _check_known(self, document: AssetDocument) -> None:
+        self._store.recalls.check(document, self._registry.policy)
+
+    def _learn(self, recall: Revoked, kept: list[Kept]) -> None:
+        """Obey the recall of the first of these copies."""
+        self._save(recall)
+        self._drop(recall, kept)
+
+    def _save(self, recall: Revoked) -> None:
+        self._attempt("save a recall", partial(self._store.recalls.add, recall.revocations))
+
+    def _drop_recalled(self) -> None:
+        with self._lock:
+            try:
+                if self._active is not None:
+                    self._check_known(self._active.copy.document)
+            except Revoked as recall:
+                self._drop(recall, self._kept)
+
+    def _drop(self, recall: Revoked, kept: list[Kept]) -> None:
+        """Give up the first of these copies, unless another has taken its place."""
+        with self._lock:
+            if self._kept is not kept:
+                return
+            _log.warning("recalled: %s", recall)
+            self._recall, self._active = recall, None
+            self._attempt("announce the change", self._announce)
+            try:
+                self._keep(kept[1:] if self._fall_back else [])
+            except OSError:
+                self._store.forget()  # this works on a full disk, and the list must not name a revoked copy
+                raise
 
     def _keep(self, kept: list[Kept]) -> None:
         self._kept = kept
         self._store.write(kept)
 
+    def _tidy(self) -> None:
+        waiting = [self._ready.copy.document.id] if self._ready else []
+        self._store.tidy([*waiting, *(kept.id for kept in self._kept)])
+
     def _announce(self) -> None:
-        value = self._current_or_none()
-        if self._announced and self._announced[0] is value:
-            return
-        if value is None and self._active is not None:
-            _log.warning("stopped using %s, because its newest proof is too old", self._active.copy.version)
-        self._announced = []  # a call that fails may have had an effect
-        self._changed(value)
-        self._announced = [value]
+        with self._lock:
+            value = self._current_or_none()
+            if self._announced and self._announced[0] is value:
+                return
+            if value is None and self._active is not None:
+                _log.warning("stopped using %s, because its newest proof is too old", self._active.copy.version)
+            self._announced = []  # a call that fails may have had an effect
+            self._changed(value)
+            self._announced = [value]
 
     def _current_or_none(self) -> _T | None:
         try:
@@ -225,5 +285,26 @@ class Follower(Generic[_T]):
             return None
 
 
-def _is_copy_of(copy: Copy, document: AssetDocument) -> bool:
-    return document.address.lower() in (copy.contract.lower(), (copy.translation or "").lower())
+def _is_copy_of(prepared: _Prepared[_T] | None, document: AssetDocument) -> bool:
+    return prepared is not None and prepared.copy.document.address.lower() == document.address.lower()
+
+
+def _repeat(step: Callable[[], None], seconds: float) -> NoReturn:
+    while True:
+        step()
+        time.sleep(seconds)
+
+
+def _within(seconds: float | None, request: Callable[[], Copy]) -> Copy | None:
+    """The result of a request; None if it takes longer."""
+    result: Future[Copy] = Future()
+
+    def work() -> None:
+        try:
+            result.set_result(request())
+        except Exception as error:
+            result.set_exception(error)
+
+    threading.Thread(target=work, name="proof", daemon=True).start()
+    done, _ = wait([result], seconds)
+    return result.result() if done else None

@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import os
-import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.client.copies import Copy
-from polyshare.errors import Conflict, Unavailable
-
-_COMMAND_SECONDS = 120  # no recall is noticed while the command runs
+from polyshare.errors import Conflict
+from polyshare.serving.hook import Hook
 
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """`command` runs in a shell after each change. Raises Conflict if something else is at `path`."""
+    """The `hook` runs after each change. Raises Conflict if something else is at `path`."""
 
     path: Path
-    command: str | None = None
+    hook: Hook | None = None
 
     def __post_init__(self) -> None:
         is_ours = self.path.is_symlink() and self.path.readlink().parent == Path(self.copies.name)
@@ -31,7 +29,7 @@ class Link:
         return self.path.with_name(f".{self.path.name}.versions")
 
     def point_to(self, copy: Copy | None) -> None:
-        """Switch the link in one step, or remove it, and run the command. Raises Unavailable if that fails."""
+        """Switch the link in one step, or remove it, and tell the hook."""
         if copy is None and not any(self.copies.glob("*/")):  # there has never been a version
             return
         if copy is None:
@@ -41,16 +39,10 @@ class Link:
             draft.unlink(missing_ok=True)
             draft.symlink_to(Path(self.copies.name, copy.folder.name), target_is_directory=True)
             draft.replace(self.path)
-        if self.command:
-            self._run(self.command, copy)
-
-    def _run(self, command: str, copy: Copy | None) -> None:
-        about = {
-            "POLYSHARE_LINK": str(self.path.absolute()),
-            "POLYSHARE_VERSION": copy.version if copy else "",
-            "POLYSHARE_CONTRACT": copy.contract if copy else "",
-        }
-        try:
-            subprocess.run(command, shell=True, env=os.environ | about, timeout=_COMMAND_SECONDS, check=True)  # noqa: S602
-        except subprocess.SubprocessError as error:
-            raise Unavailable(str(error)) from error
+        if self.hook is not None:
+            variables = {
+                "POLYSHARE_LINK": str(self.path.absolute()),
+                "POLYSHARE_VERSION": copy.version if copy else "",
+                "POLYSHARE_CONTRACT": copy.contract if copy else "",
+            }
+            self.hook.run(variables, is_urgent=copy is None)

@@ -182,9 +182,10 @@ def verify_document(
         block.header.number,
         block.time,
         block.by,
-        steps.revoked_sources,
+        tuple(steps.revoked_sources.values()),
         found.partial,
         _pickles(found, found.document),
+        tuple(steps.revoked_sources),
     )
 
 

@@ -117,6 +117,7 @@ class Report:
     revoked_sources: tuple[str, ...] = ()  # such as "dataset acme/digits@1"
     partial: bool = False  # whether the asset has files that were not checked
     pickles: tuple[str, ...] = ()  # the asset's files that can run code when they are loaded
+    revoked_contracts: tuple[str, ...] = ()  # the address of each of the `revoked_sources`
 
     @cached_property
     def claims(self) -> tuple[Check, ...]:

@@ -38,7 +38,7 @@ class Steps:
     pinned: TrustRoot | None
     allow_revoked: bool = False
     revoked: RevokedDocument | None = None
-    revoked_sources: tuple[str, ...] = ()
+    revoked_sources: dict[str, str] = field(default_factory=dict)  # their names by address
     _packed: Record = field(init=False)
 
     def check_document(self) -> bool:
@@ -70,7 +70,7 @@ class Steps:
                 ancestors = ancestors_of(self._packed, self.pinned, read, self.document.lineage)
                 self.checks += check_lineage(self.document, self._packed, ancestors)
                 self.checks += check_sources(ancestors, allow_revoked=self.allow_revoked)
-                self.revoked_sources = tuple(one.name for one in ancestors if one.is_revoked)
+                self.revoked_sources = {f"0x{each.address.hex()}": each.name for each in ancestors if each.is_revoked}
                 return True
         except Unavailable as error:
             self.add(CheckName.LEDGER, Outcome.OPEN, error.message)

@@ -15,7 +15,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import CheckpointMemory, SealedMemory
 from polyshare.client.proofs.successor import follow
-from polyshare.errors import NotFound, PolyshareError
+from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
 from polyshare.ledger.moves import move_address
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import trust_root
@@ -65,7 +65,14 @@ def prove(connection: Connection, address: str, move: str | None = None) -> api.
 
     def request(since: int = 0, logged: int = 0) -> api.LedgerProof:
         query = {"pinned": since, "logged": logged, "move": move}
-        return connection.endpoint.call("GET", "prove", f"/proof/{address}", api.LedgerProof, query=query)
+        asked = "GET", "prove", f"/proof/{address}", api.LedgerProof
+        try:
+            return connection.endpoint.call(*asked, query=query)
+        except (
+            Unauthenticated,
+            Forbidden,
+        ):  # proofs are public, and a recall must reach a device whose token has ended
+            return connection.endpoint.anonymous().call(*asked, query=query)
 
     pinned = connection.profile.trust_root()
     if pinned is None or pinned.finality is None:

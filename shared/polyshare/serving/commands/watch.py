@@ -47,10 +47,11 @@ def _keep_link(
     from polyshare.domain.assets import Reference
     from polyshare.serving.copy_store import CopyStore
     from polyshare.serving.follower import Follower
+    from polyshare.serving.hook import Hook
     from polyshare.serving.link import Link
 
     name = Reference.parse(ref).name or ref
-    link = Link(path or Path(f"{name}-onnx" if onnx else name), command)
+    link = Link(path or Path(f"{name}-onnx" if onnx else name), Hook(command, follow.interval) if command else None)
     registry = follow.registry(max_age, onnx=onnx)
     store = CopyStore(link.copies, registry.describe(ref))
     follower = Follower(registry, ref, store, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
