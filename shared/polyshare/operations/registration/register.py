@@ -38,11 +38,11 @@ from polyshare.operations.documents import links_of, registration_document
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
-from polyshare.operations.uploads.blobs import Stored, prefix
+from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import close, collect, missing, put_inline, sign_first
 from polyshare.operations.uploads.repair import repair_with
-from polyshare.operations.uploads.reuse import drop_damaged
+from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased_blobs
 from polyshare.telemetry.tracing import traceparent
 from polyshare.verify import signature
 
@@ -54,13 +54,26 @@ def progress(
 ) -> Registered | Uploading:
     """Confirm a registration if all its files are uploaded; otherwise list the missing files.
 
-    `absent` are the missing paths, if already known; `inline` are the files in the request.
+    `absent` are the missing paths, if already known; `inline` are the files in the request. Reused files that were
+    erased in the meantime are missing again.
     """
     with ports.catalogue.reading() as connection:
         row = get_asset(connection, asset)
         if row.state not in UNACKNOWLEDGED:
             return registered(row)
         upload = connection.execute(sa.select(uploads).where(uploads.c.id == asset)).one()
+    try:
+        return _advance(ports, row, upload, absent, inline)
+    except (Conflict, NotFound):
+        if not drop_erased(ports, upload):
+            raise
+    return progress(ports, asset, None, inline)
+
+
+def _advance(
+    ports: Ports, row: Asset, upload: sa.Row[Any], absent: Sequence[str] | None, inline: Mapping[str, bytes]
+) -> Registered | Uploading:
+    asset = row.id
     stored: dict[str, str] = {}
     if row.state != State.UPLOADING:
         absent = []
@@ -104,7 +117,12 @@ def confirm(ports: Ports, asset: str, caller: Caller | None = None) -> Registere
         upload = connection.execute(sa.select(uploads).where(uploads.c.id == asset)).first()
     if is_reserved(row):
         raise Conflict(f"{asset} is only reserved: register its files before you confirm them")
-    return _confirm(ports, row, upload)
+    try:
+        return _confirm(ports, row, upload)
+    except (Conflict, NotFound):
+        if upload is None or not drop_erased(ports, upload):
+            raise
+    return confirm(ports, asset, caller)  # names the files that are missing now
 
 
 def _confirm(
@@ -140,8 +158,8 @@ def freeze(
             return row
         if row.name is not None:  # concurrent registrations of a name get consecutive versions
             lock(connection, f"name {row.organisation}/{row.name}")
-        own = prefix(row.organisation, asset)  # in packs of this upload
-        _check_reused(connection, asset, {path: key for path, key in reused.items() if not key.startswith(own)})
+        if erased_blobs(connection, asset, reused):
+            raise Conflict(f"files that {asset} shares with another asset were erased: upload them")
         if row.request is None and signature.FIELD not in row.fields:  # a signature covers all metadata
             row = msgspec.structs.replace(row, fields={**row.fields, **card.metadata(row.fields)})
         if row.request is not None:  # a request names the packs of its source, which a verifier finds in the document
@@ -297,25 +315,3 @@ def _version_before(connection: sa.Connection, ports: Ports, row: Asset, name: s
     if row.supersedes not in (None, newest):
         raise Conflict(f"{row.organisation}/{name} has a newer version by now: start from that one")
     return before
-
-
-def _check_reused(connection: sa.Connection, asset: str, reused: Mapping[str, str]) -> None:
-    """Raises Conflict if a reused blob was erased since the declaration.
-
-    Locks the assets that share the blobs, so that none is erased before this transaction ends. A file that was sent for
-    another version, which then didn't use it, is kept as long as that one.
-    """
-    wanted = set(reused.values())
-    if not wanted:
-        return
-    rows = connection.execute(
-        sa.select(files.c.key)
-        .join(assets, assets.c.id == files.c.asset)
-        .where(files.c.key.in_(wanted), assets.c.erased.is_(None))
-        .order_by(assets.c.id)
-        .with_for_update(read=True, of=assets)
-    )
-    for other in sorted({key.split("/")[1] for key in wanted - {row.key for row in rows}}):
-        row = lock_asset(connection, other)
-        if row is None or row.erased is not None or row.state == State.FAILED:
-            raise Conflict(f"files that {asset} shares with another asset were erased: start a new upload")

@@ -33,6 +33,11 @@ def prefix(organisation: str, upload: str) -> str:
     return f"{organisation}/{upload}/"
 
 
+def upload_of(key: str) -> str:
+    """The id of the upload that stored a blob."""
+    return key.split("/")[1]
+
+
 def key_of(organisation: str, upload: str, path: str, size: int, sha256_hex: str) -> str:
     """The store key of an uploaded file. `sha256_hex` is its digest; it is ignored for multipart files.
 

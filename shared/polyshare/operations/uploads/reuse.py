@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, files, uploads
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller
+from polyshare.domain.assets import Caller, State
 from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import Manifest, is_pack
 from polyshare.errors import TooLarge
 from polyshare.operations.rule import BY_READER, NOT_ERASED, reader
-from polyshare.operations.uploads.blobs import is_of_pack, prefix
+from polyshare.operations.uploads.blobs import is_of_pack, prefix, upload_of
 from polyshare.operations.uploads.damage import IS_MARKED, Blob, find_damaged, mark
 
 _READ_BYTES = 64 * 1024 * 1024  # of a registration that has no new file
@@ -38,6 +39,44 @@ def reusable(
         if key is not None:
             found |= {path: key for path in paths[digest] if is_pack(path) == is_of_pack(key)}
     return found
+
+
+def erased_blobs(connection: sa.Connection, upload: str, reused: Mapping[str, str]) -> set[str]:
+    """The keys of the blobs that an upload reuses, and that were erased since its declaration.
+
+    Locks the assets that share the other blobs, so that none is erased before this transaction ends. A file that was
+    sent for another version, which then didn't use it, is kept as long as that one.
+    """
+    wanted = {key for key in reused.values() if upload_of(key) != upload}
+    if not wanted:
+        return set()
+    in_use = connection.scalars(
+        sa.select(files.c.key)
+        .join(assets, assets.c.id == files.c.asset)
+        .where(files.c.key.in_(wanted), assets.c.erased.is_(None))
+        .order_by(assets.c.id)
+        .with_for_update(read=True, of=assets)
+    )
+    unused = wanted - set(in_use)
+    ended = set()
+    for other in sorted(set(map(upload_of, unused))):
+        row = lock_asset(connection, other)
+        if row is None or row.erased is not None or row.state == State.FAILED:
+            ended.add(other)
+    return {key for key in unused if upload_of(key) in ended}
+
+
+def drop_erased(ports: Ports, upload: sa.Row[Any]) -> bool:
+    """Stop an upload from reusing erased blobs, so that its client sends them. Returns whether there were any."""
+    if not upload.reused or upload.closed:
+        return False
+    with ports.catalogue.transaction(flushed=False) as connection:
+        lock_asset(connection, upload.id)
+        erased = erased_blobs(connection, upload.id, upload.reused)
+        if erased:
+            kept = {path: key for path, key in upload.reused.items() if key not in erased}
+            connection.execute(uploads.update().where(uploads.c.id == upload.id).values(reused=kept))
+    return bool(erased)
 
 
 def drop_damaged(ports: Ports, upload: sa.Row[Any]) -> bool:
