@@ -41,11 +41,11 @@ class EvaluationTerms(Request, kw_only=True):
     """What a partner gets of a dataset that it can't read."""
 
     evaluations: Annotated[int, Meta(ge=1, le=10_000)]
-    """The number of evaluations in all. Failed ones count, and so do those of earlier grants."""
+    """The number of evaluations in all. Failed and erased ones count, and so do those of earlier grants."""
     least_rows: Annotated[int, Meta(ge=10, le=10**9)] = LEAST_ROWS
     """An evaluation fails if the dataset has fewer labelled rows."""
     parameters: ReadingParameters = {}
-    """How the dataset is read, such as `target`, the column of the labels. The partner sees these."""
+    """How the dataset is read, such as `target`. Only with `columns`, the partner sees those about columns."""
     columns: Annotated[dict[Column, Column], Meta(max_length=2000)] = {}
     """The names and types of the columns, if the partner may see them."""
 
@@ -139,6 +139,8 @@ class Requirement(Struct, kw_only=True):
     """If the admin could not read the dataset: the partner whose rounded scores count."""
     by: str
     at: Time
+    met_by: Id | None = None
+    """The translation that the alias serves, if its evaluation meets this requirement."""
 
 
 class Aliases(Struct):
@@ -148,6 +150,8 @@ class Aliases(Struct):
     """There are older changes."""
     requirements: list[Requirement] = []
     """Only for members of the name's organisation."""
+    warnings: list[str] = []
+    """Problems of the translation that an alias serves: of the alias that was set, or else of all with requirements."""
 
 
 class Revoke(Request, omit_defaults=True):

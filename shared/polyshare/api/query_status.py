@@ -50,7 +50,9 @@ class Status(Shown, kw_only=True):
     non_finite_metrics: dict[str, str] = {}
     """Those of them that are nan, inf or -inf."""
     translation: Id | None
-    """The newest translation of a model."""
+    """The translation that stands for a model: the pinned one, or else the newest."""
+    translation_pinned: bool = False
+    """Whether an alias with a requirement has pinned `translation`, so that a newer one doesn't simply replace it."""
     cursor: int
     """Pass it as `since` to wait for the next change."""
 

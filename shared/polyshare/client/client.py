@@ -665,7 +665,10 @@ class Client:
         return tuple(read_metrics(self.log(ref)))
 
     def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:
-        """The newest ONNX translation of a model. Raises Mismatch if the registry names that of another model."""
+        """The ONNX translation of a model: the one that an alias's requirement has pinned, or else the newest.
+
+        Raises Mismatch if the registry names that of another model.
+        """
         from polyshare.client import reading
 
         return reading.translation_of(self._connection, ref)
@@ -866,7 +869,8 @@ class Client:
     def set_alias(self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None) -> api.Aliases:
         """Point `org/name@alias` at a version. Raises Invalid if it has no name.
 
-        Raises Conflict if the version is unusable, or lacks the scores that the alias requires.
+        Raises Conflict if the version is unusable, or lacks the scores that the alias requires. The answer's `warnings`
+        say if followers can't use the version.
 
         Args:
             alias: A name such as `production`.

@@ -55,7 +55,7 @@ def fetch_asset(
 
 
 def translation_of(connection: Connection, ref: str | api.AssetDocument) -> api.AssetDocument | None:
-    """The newest translation of a model. Raises Mismatch if the registry names that of another model."""
+    """The translation that a model serves. Raises Mismatch if the registry names that of another model."""
     model = checked_document(connection, ref)
     if model.kind == Kind.EVALUATION.label:
         raise Invalid(f"{model.id} is an evaluation, not a model: polyshare evaluations {model.id} shows its model")

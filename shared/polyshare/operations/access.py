@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, find_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
-from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants
+from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
@@ -20,12 +20,10 @@ from polyshare.operations.evaluation_rule import governs_with_evaluations, reads
 from polyshare.operations.rule import (
     BY_READER,
     granted_to,
-    is_offered,
     models_of,
     readable,
     reader,
     standing,
-    translates,
 )
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
@@ -67,12 +65,6 @@ _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this orde
 _FOR_READER = {
     named: named.where(BY_READER) for named in (_BY_ID, _BY_ADDRESS, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST)
 }
-_TRANSLATIONS = (
-    sa.select(assets.c.id, assets.c.fields)
-    .where(translates([sa.bindparam("asset")]), BY_READER)
-    .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
-    .order_by(assets.c.created.desc())
-)
 
 
 def find(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
@@ -144,13 +136,16 @@ def find_to_govern(
     raise _not_found(reference)
 
 
-def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
-    """The id of the translation that stands for a model. It is unfinished or has failed if no other is usable."""
-    if model.kind.noun != "model" or model.state not in COMPLETE:
-        return None
-    rows = connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}).all()
-    rows = sorted(rows, key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
-    return next((row.id for row in rows if is_offered(row.fields, caller)), None)
+def hold_source(connection: sa.Connection, source: str) -> None:
+    """Lock a source, so that pruning waits and then finds the new link. Raises Erased if an erasure came first.
+
+    A translation is pruned with its model, so the model is locked too.
+    """
+    its_model = sa.select(parents.c.parent).where(parents.c.asset == source, parents.c.role == "model")
+    for asset in (*connection.scalars(its_model), source):
+        erased = sa.select(assets.c.erased).where(assets.c.id == asset).with_for_update(read=True)
+        if connection.scalar(erased) is not None:
+            raise Erased(f"{source} was erased in the meantime: use another version")
 
 
 def current_aliases(connection: sa.Connection, ids: sa.Select[Any] | Sequence[str]) -> Sequence[sa.Row[Any]]:

@@ -10,6 +10,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import aliases, assets, files, idempotency, inbox_drops, jobs, parents, requirements
 from polyshare.domain.assets import Kind
+from polyshare.operations.rule import PARTNER
 
 _FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset")).order_by(files.c.position)
 _DROP = sa.select(inbox_drops).where(inbox_drops.c.asset == sa.bindparam("asset"))
@@ -52,6 +53,7 @@ def erased_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
     required = sa.select(requirements).where(requirements.c.name == row.name, requirements.c.asset == row.id)
     return {
         **_permanent(row, links_of(connection, row)),  # its links are on the ledger anyway
+        "fields": lasting_fields(row),
         "files": [],
         "drop": drop_document(connection, row.id),  # prevents a new ingest of the same inbox files
         "aliases": [_only(move, *MOVE) for move in connection.execute(_MOVES, {"asset": row.id}).mappings()],
@@ -61,6 +63,13 @@ def erased_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
         "revoked": row.revoked,
         "revocation_reason": row.revocation_reason,
     }
+
+
+def lasting_fields(row: Asset) -> dict[str, str]:
+    """The fields that an erasure keeps: an evaluation still counts for the partner that requested it."""
+    if row.kind == Kind.EVALUATION and PARTNER in row.fields:
+        return {PARTNER: row.fields[PARTNER]}
+    return {}
 
 
 def drop_document(connection: sa.Connection, asset: str) -> dict[str, str] | None:

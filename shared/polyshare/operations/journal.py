@@ -13,9 +13,11 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain import decoding
+from polyshare.operations.documents import erased_document
 from polyshare.ports import Bucket
 
 SCHEMA = "polyshare/journal/1"
@@ -54,6 +56,17 @@ def append(connection: sa.Connection, ports: Ports, asset: str, change: str, doc
     body = {"change": change, "at": ports.clock.now(), **document}
     ports.store().put(Bucket.JOURNAL, key, _encode(body), if_absent=True)
     ports.store().flush(Bucket.JOURNAL)
+
+
+def record(connection: sa.Connection, ports: Ports, asset: Asset, change: str, document: Mapping[str, Any]) -> None:
+    """As `append`, for a locked asset that may be erased. Apply the change to the catalogue first.
+
+    An erased asset has a single document, which is written again.
+    """
+    if asset.erased is None:
+        append(connection, ports, asset.id, change, document)
+    else:
+        bury(ports, asset.id, erased_document(connection, get_asset(connection, asset.id)))
 
 
 def bury(ports: Ports, asset: str, document: Mapping[str, Any]) -> None:

@@ -6,9 +6,11 @@ from typing import Literal
 
 import click
 
+from polyshare.api import Status
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import Output, fields, following, with_json
 from polyshare.cli.units import duration, size
+from polyshare.domain.assets import reference_of
 from polyshare.errors import Invalid
 
 
@@ -74,6 +76,8 @@ def translate(
             allow_revoked=allow_revoked,
             **limits,
         )
+        if not out.as_json:
+            _note_pin(out, client.status(model), registered.id)
         if wait:
             if not out.as_json:
                 fields([("translation", registered.id), ("contract", registered.address)])
@@ -90,3 +94,11 @@ def translate(
 
     out.answer(registered, print_text)
     return None
+
+
+def _note_pin(out: Output, model: Status, translation: str) -> None:
+    if model.translation_pinned and model.translation != translation:
+        out.note(
+            f"an alias with a requirement has pinned the translation of {reference_of(model)}: "
+            f"polyshare alias list {reference_of(model)} says how the new one can replace it"
+        )

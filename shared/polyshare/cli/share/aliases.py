@@ -34,7 +34,7 @@ def alias() -> None:
 )
 @with_json
 def set_(out: Output, ref: str, name: str, sign: Path | None) -> None:
-    """Point an alias at a version."""
+    """Point an alias at a version. Warns if its followers can't use the version."""
     with out.client() as client:
         found = client.set_alias(ref, name, sign=sign)
     out.answer(found, lambda: _print(found))
@@ -135,5 +135,9 @@ def _print(found: Aliases) -> None:
         terms = [*one.where, *(f"no worse {metric}" for metric in one.no_worse)]
         read = "".join(f", read with {name}={value}" for name, value in one.parameters.items())
         echo(f"{one.alias} requires {' and '.join(terms)} on {one.dataset}{read}")
+        if one.met_by:
+            echo(f"  met by the translation {one.met_by}")
+    for warning in found.warnings:
+        warn(warning)
     if found.truncated:
         cut(f"only the newest {len(found.moves):,} changes are listed")

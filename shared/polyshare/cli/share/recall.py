@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from typing import TYPE_CHECKING
 
 import click
 
@@ -20,7 +21,10 @@ from polyshare.cli.output import (
     with_json,
 )
 from polyshare.domain.assets import reference_of
-from polyshare.errors import Conflict, printable
+from polyshare.errors import Conflict, PolyshareError, printable
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
 
 _DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affected.")
 
@@ -40,7 +44,15 @@ def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run
         raise click.UsageError("Missing option '--reason'.")
     with out.client() as client:
         found = client.revoke(ref, reason, descendants=descendants)
-        out.answer(found, lambda: _print_revoked(found, look_up_reference(client, found.id), reason))
+        out.answer(found, lambda: _print_revoked(found, _revoked_version(client, found.id), reason))
+
+
+def _revoked_version(client: Client, asset: str) -> str:
+    """The revocation holds, so a failure to look up the name must not fail the command."""
+    try:
+        return look_up_reference(client, asset)
+    except PolyshareError:
+        return asset
 
 
 def _print_revoked(found: Governed, version: str, reason: str) -> None:

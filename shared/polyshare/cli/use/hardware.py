@@ -212,7 +212,7 @@ def conform(out: Output, model: str, attest: AttestOptions, target: Target, limi
 
 
 def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument:
-    """The document of an asset, or of a model's newest translation. Raises Invalid if there is nothing to run."""
+    """The document of an asset, or of a model's translation. Raises Invalid if there is nothing to run."""
     document = client.checked_document(ref, proven=False)
     if document.kind in ("model", "imported_model"):
         is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts

@@ -235,7 +235,7 @@ FORMATS: Mapping[str, Callable[[Client, AssetDocument], Any]] = {
 
 
 def _translated(client: Client, ref: str) -> tuple[AssetDocument, str]:
-    """The newest translation of a model, or `ref` itself if it is one, and the model's name."""
+    """The translation of a model, or `ref` itself if it is one, and the model's name."""
     document = client.translation(ref) or client.checked_document(ref)
     if document.kind != "translation" or document.result is None:
         raise Conflict(f"{ref} has no ONNX translation: polyshare translate {ref} --wait")

@@ -7,19 +7,20 @@ from collections.abc import Mapping
 from typing import Any
 
 import sqlalchemy as sa
+from msgspec.structs import replace
 
 from polyshare.api import Aliases, AliasMove, Require, SetAlias, SignedMove, Unrequire
-from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.moves import Move, newest_move
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import find, note, organisation_of
+from polyshare.operations.access import current_aliases, find, find_to_govern, note, organisation_of
 from polyshare.operations.documents import MOVE
-from polyshare.operations.evaluations import requirements
-from polyshare.operations.governance.govern import governed
+from polyshare.operations.evaluations import admission, pins, requirements
+from polyshare.operations.governance.govern import check_registered, governed, locked
 from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.rule import readable
 from polyshare.operations.webhooks.queue import announce
@@ -28,7 +29,10 @@ _MOST_MOVES = 1000
 
 
 def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> Aliases:
-    """Point an alias to this version. Idempotent. Raises Conflict if it is unusable, or lacks required scores."""
+    """Point an alias to this version. Idempotent. Raises Conflict if it is unusable, or lacks required scores.
+
+    If the version has the alias already, an admin's request pins a newer translation that meets the requirements.
+    """
     check_alias(body.alias)
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
@@ -39,26 +43,35 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
             state = "revoked" if asset.revoked is not None else asset.state
             raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
         _move(connection, ports, caller, asset, body.alias, removed=False, signed=body.signed)
-        return _history(connection, caller, asset, ports.clock.now())
+        warnings = admission.warnings_of(connection, caller, asset, body.alias, now)
+        return replace(_history(connection, caller, asset, ports.clock.now()), warnings=warnings)
 
 
 def remove_alias(ports: Ports, caller: Caller, reference: str) -> Aliases:
-    """Remove an alias, `org/name@alias`."""
+    """Remove an alias, `org/name@alias`, also from a revoked or erased version."""
     alias = Reference.parse(reference).alias
     if alias is None:
         raise Invalid(f"{reference[:200]!r} is not an alias: write org/name@alias")
     with ports.catalogue.transaction() as connection:
-        asset = governed(connection, caller, reference, ports.clock.now())
+        asset = locked(connection, caller, reference, ports.clock.now())
         _move(connection, ports, caller, asset, alias, removed=True)
         return _history(connection, caller, asset, ports.clock.now())
 
 
 def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Aliases:
-    """Let an alias of a model's name move only to versions with good scores. Raises Forbidden unless by an admin."""
+    """Let an alias of a model's name move only to versions with good scores. Raises Forbidden unless by an admin.
+
+    A version that has the alias keeps it, and pins the translation that it serves now.
+    """
     check_alias(body.alias)
     with ports.catalogue.transaction() as connection:
-        model = _administered(connection, caller, reference, ports.clock.now())
+        now = ports.clock.now()
+        model = _administered(connection, caller, reference, now)
+        holders = _holders(connection, model, body.alias)
+        served = [pins.served_translation(connection, holder, now) for holder in holders]
         requirements.require(connection, ports, caller, model, body)
+        for holder, translation in zip(holders, served, strict=True):
+            pins.pin_translation(connection, ports, holder, translation)
         return _history(connection, caller, model, ports.clock.now())
 
 
@@ -67,17 +80,32 @@ def unrequire(ports: Ports, caller: Caller, reference: str, body: Unrequire) -> 
     with ports.catalogue.transaction() as connection:
         model = _administered(connection, caller, reference, ports.clock.now())
         requirements.unrequire(connection, ports, caller, model, body)
+        for holder in _holders(connection, model, body.alias):
+            pins.unpin_unless_guarded(connection, ports, holder)
         return _history(connection, caller, model, ports.clock.now())
 
 
 def _administered(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
-    """Lock a named model of an organisation that the caller administers, and its aliases."""
-    model = governed(connection, caller, reference, now)
+    """Lock all versions and aliases of a model's name, if the caller administers it. The version may be erased."""
+    model = find_to_govern(connection, caller, reference, now)
     organisation_of(caller, model.organisation, role=Role.ADMIN)
     if model.kind.noun != "model" or model.name is None:
         raise Invalid(f"{reference} is not a model with a name: only the aliases of those can require scores")
+    check_registered(model, reference)
+    connection.execute(_versions(model).order_by(assets.c.id).with_for_update()).all()
     lock_aliases(connection, model)
-    return model
+    return get_asset(connection, model.id)
+
+
+def _versions(asset: Asset) -> sa.Select[Any]:
+    return sa.select(assets.c.id).where(assets.c.organisation == asset.organisation, assets.c.name == asset.name)
+
+
+def _holders(connection: sa.Connection, model: Asset, alias: str) -> list[Asset]:
+    """The versions to which a requirement of this alias applies, except erased ones."""
+    moves = current_aliases(connection, _versions(model).where(assets.c.erased.is_(None)))
+    ids = {move.asset for move in moves if alias in requirements.guarding_names(move.alias)}
+    return [get_asset(connection, asset) for asset in sorted(ids)]
 
 
 def list_aliases(ports: Ports, caller: Caller, reference: str) -> Aliases:
@@ -101,8 +129,20 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
         )
         for m in moves
     ]
+    history = Aliases(found[:_MOST_MOVES], truncated=len(found) > _MOST_MOVES)
     required = requirements.requirements_of(connection, asset) if caller.role(asset.organisation) else []
-    return Aliases(found[:_MOST_MOVES], truncated=len(found) > _MOST_MOVES, requirements=required)
+    if not required:
+        return history
+    current = current_aliases(connection, _versions(asset).where(readable(caller, now)))
+    holders = {move.alias: get_asset(connection, move.asset) for move in current}
+    for requirement in required:
+        if holder := holders.get(requirement.alias):
+            requirement.met_by = admission.met_by(connection, caller, requirement, holder, now)
+    warnings = []
+    for alias, holder in sorted(holders.items()):
+        if alias in requirements.guarded_aliases(connection, holder):
+            warnings += admission.warnings_of(connection, caller, holder, alias, now)
+    return replace(history, requirements=required, warnings=warnings)
 
 
 def restore(connection: sa.Connection, asset: Asset, move: Mapping[str, Any]) -> None:
@@ -123,21 +163,23 @@ def _move(
 ) -> None:
     lock_aliases(connection, asset)
     last = newest_move(connection, asset, alias)
+    has_it = last is not None and last.asset == asset.id and not last.removed
+    if has_it and not removed:
+        admission.replace_on_request(connection, ports, caller, asset)
     if last is not None and (last.asset, last.removed) == (asset.id, removed) and _suffices(last, signed):
         return
     if removed and (last is None or last.removed or last.asset != asset.id):
         raise NotFound(f"{alias} was moved or removed in the meantime: see polyshare alias list")
     now = ports.clock.now()
-    has_it = last is not None and last.asset == asset.id and not last.removed
     if not has_it:
-        requirements.check_requirements(connection, caller, asset, alias, now)
+        admission.admit(connection, ports, caller, asset, alias)
     at = now if last is None else max(now, math.nextafter(last.at, math.inf))  # machines' clocks differ
     move = {"alias": alias, "removed": removed, "by": caller.subject, "at": at}
     move |= seal(connection, ports, asset, alias, removed=removed, signed=signed)
     restore(connection, asset, move)
     detail = {"alias": alias, "version": asset.version}
     note(connection, caller, "remove alias" if removed else "set alias", asset, now, detail=detail)
-    journal.append(connection, ports, asset.id, "alias", move)
+    journal.record(connection, ports, asset, "alias", move)
     announce(connection, ports, "alias", [asset.id], {"alias": alias, "removed": removed})
 
 

@@ -39,7 +39,6 @@ class _Remains:
     keys: set[str]  # of its files
     shared_keys: set[str]  # of the blobs that other assets still use
     unfinished: Sequence[sa.Row[Any]]  # multipart uploads
-    document: dict[str, Any] | None  # replaces its documents in the journal, if it was registered
     is_ingested_again: bool  # a later version is reading its source in the inbox
 
 
@@ -55,8 +54,8 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         remains = _find_remains(connection, asset)
     settled = (remains.row.erased or 0.0) + settling_seconds(ports)
     retained = _delete_blobs(ports, remains)
-    if remains.document is not None:
-        journal.bury(ports, asset, remains.document)
+    if remains.row.record is not None:
+        _bury(ports, asset)
     has_inbox = now >= settled or not ports.settings.inbox_url  # `govern` has no credentials for another cloud
     if has_inbox and (dropped := inbox.copy_of(ports, asset)):
         _reopen(ports, asset)
@@ -102,7 +101,6 @@ def _find_remains(connection: sa.Connection, asset: str) -> _Remains:
         keys=keys,
         shared_keys=shared_keys,
         unfinished=connection.execute(started).all(),
-        document=None if row.record is None else erased_document(connection, row),
         is_ingested_again=inbox.is_ingested_again(connection, asset),
     )
 
@@ -121,6 +119,13 @@ def _delete_blobs(ports: Ports, remains: _Remains) -> set[str]:
         return set()
     _reopen(ports, remains.row.id)
     return store.delete(Bucket.BLOBS, [name for key in unused for name in (key, parts_key(key))])
+
+
+def _bury(ports: Ports, asset: str) -> None:
+    """The lock keeps this from overwriting a newer document, such as that of a revocation."""
+    with ports.catalogue.transaction() as connection:
+        lock_asset(connection, asset)
+        journal.bury(ports, asset, erased_document(connection, get_asset(connection, asset)))
 
 
 def _delete_rows(connection: sa.Connection, asset: str, its_uploads: Sequence[str]) -> None:

@@ -14,12 +14,13 @@ from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, audit, evaluation_grants, grants
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, State, Visibility, check_name
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility, check_name
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
 from polyshare.operations.access import find_to_govern, note, organisation_of
 from polyshare.operations.evaluations.grants import GRANTED, grants_of
 from polyshare.operations.evaluations.parameters import check_parameters
+from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance.following import pass_on, wider_translations
 from polyshare.operations.rule import models_of, standing
 
@@ -84,6 +85,7 @@ def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibi
         narrows = asset.visibility.exceeds(body.visibility)
         values: dict[str, str | None] = {"visibility": body.visibility}
         if model := models_of(connection, [asset]).get(asset.id):
+            pin_before_change(connection, ports, asset)
             follows = body.visibility == model.visibility != Visibility.PUBLIC
             values["access"] = (asset.access and Access.MODEL) if follows else Access.OWN
         connection.execute(assets.update().where(assets.c.id == asset.id).values(**values))
@@ -124,9 +126,14 @@ def governed(connection: sa.Connection, caller: Caller, reference: str, now: flo
     asset = locked(connection, caller, reference, now)
     if standing(connection, caller, [asset])[0].erased is not None:
         raise Erased(f"{reference} was erased")
-    if asset.state in UNACKNOWLEDGED or (asset.record is None and asset.state == State.FAILED):
-        raise Conflict(f"{reference} is {asset.state}: it is not registered")
+    check_registered(asset, reference)
     return asset
+
+
+def check_registered(asset: Asset, reference: str) -> None:
+    """Raises Conflict unless the asset has a record."""
+    if asset.state in UNACKNOWLEDGED or asset.record is None:
+        raise Conflict(f"{reference} is {asset.state}: it is not registered")
 
 
 def locked(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:

@@ -12,18 +12,19 @@ from polyshare.catalogue.jobs import find_job
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, evaluation_grants, grants, jobs, stages, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Reference
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
 from polyshare.domain.migrated import is_address
-from polyshare.errors import Conflict, Invalid
+from polyshare.errors import Conflict, Invalid, Unavailable
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
-from polyshare.operations.documents import erased_document
+from polyshare.operations.documents import lasting_fields
 from polyshare.operations.evaluation_rule import governs_with_evaluations
+from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance import attestations
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.following import follow, translations_of
-from polyshare.operations.governance.govern import locked
+from polyshare.operations.governance.govern import check_registered, locked
 from polyshare.operations.governance.impact import family, impact
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.rule import models, models_of, translates
@@ -44,12 +45,13 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
 
     Raises Conflict if it was revoked for another reason, except with `descendants`. A repeated request continues with
     the remaining ones. An erased asset can be revoked, since copies of it exist.
+
+    The asset and its translations are revoked together or not at all. An error after that says that they are revoked.
     """
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = locked(connection, caller, reference, now)
-        if asset.state in UNACKNOWLEDGED or asset.record is None:
-            raise Conflict(f"{reference} is {asset.state}: it is not registered")
+        check_registered(asset, reference)
         named = Reference.parse(asset.id if is_address(reference) else reference)
         if named.name and not (named.version or named.alias):  # a retry would revoke the previous version
             raise Invalid(f"{reference} means its newest usable version: name the version, {reference}@{asset.version}")
@@ -57,17 +59,25 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
         if asset.revocation_reason not in (None, body.reason) and not body.descendants and not with_model:
             raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
         _revoke(connection, ports, caller, asset, body.reason)
-        query = sa.select(assets.c.id).where(
-            family(asset.id), governs_with_evaluations(caller, now), assets.c.revoked.is_(None)
-        )
-        if not body.descendants:  # verifiers of format 2 read only a translation's own contract
-            query = query.where(translates([asset.id]))
-        others = connection.scalars(query.order_by(assets.c.id)).all()
-    for other in others:
-        with ports.catalogue.transaction() as connection:
-            if row := lock_asset(connection, other):
-                _revoke(connection, ports, caller, row, body.reason)
-    return impact(ports, caller, asset.id)
+        unrevoked = sa.select(assets.c.id).order_by(assets.c.id)
+        unrevoked = unrevoked.where(family(asset.id), governs_with_evaluations(caller, now), assets.c.revoked.is_(None))
+        # Verifiers of format 2 read only a translation's own contract.
+        for translation in connection.scalars(unrevoked.where(translates([asset.id]))).all():
+            _lock_and_revoke(connection, ports, caller, translation, body.reason)
+        descendants = connection.scalars(unrevoked).all() if body.descendants else []
+    try:
+        for descendant in descendants:
+            with ports.catalogue.transaction() as connection:
+                _lock_and_revoke(connection, ports, caller, descendant, body.reason)
+        return impact(ports, caller, asset.id)
+    except Unavailable as error:
+        remaining = "revoke the rest of its descendants" if descendants else "list the assets that this affects"
+        raise Unavailable(f"{reference} is revoked. Repeat the request to {remaining}: {error.message}") from error
+
+
+def _lock_and_revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: str, reason: str) -> None:
+    if row := lock_asset(connection, asset):
+        _revoke(connection, ports, caller, row, reason)
 
 
 def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, reason: str) -> None:
@@ -75,14 +85,13 @@ def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asse
         return
     now = ports.clock.now()
     at = int(now)
+    if asset.kind == Kind.TRANSLATION:
+        pin_before_change(connection, ports, asset)
     connection.execute(assets.update().where(assets.c.id == asset.id).values(revoked=at, revocation_reason=reason))
     note(connection, caller, "revoke", asset, now, detail={"reason": reason})
     connection.execute(stages.insert().values(asset=asset.id, stage="revoked", at=now, detail=reason))
     queue_revocation(connection, ports, asset.id, reason, at)
-    if asset.erased is None:
-        journal.append(connection, ports, asset.id, "revoke", {"reason": reason, "time": at})
-    else:
-        journal.bury(ports, asset.id, erased_document(connection, get_asset(connection, asset.id)))
+    journal.record(connection, ports, asset, "revoke", {"reason": reason, "time": at})
     outbox.append(connection, events.ASSET_REVOKED, subject=asset.id, ports=ports)
     announce(connection, ports, "revoked", [asset.id])
 
@@ -157,6 +166,8 @@ def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset
     job, now = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset.id)), ports.clock.now()
     if asset.state in UNACKNOWLEDGED or (job is not None and not job.is_over):
         return False
+    if asset.kind == Kind.TRANSLATION:
+        pin_before_change(connection, ports, asset)
     forget(connection, asset, now)
     note(connection, caller, "erase", asset, now)
     if asset.record is not None:  # a failed upload is not in the journal
@@ -168,7 +179,8 @@ def forget(connection: sa.Connection, asset: Asset, now: float) -> None:
     """Mark an asset as erased, and delete its metadata from the catalogue."""
     request = {"erased": True} if asset.kind.is_made_by_job else None  # shows that there was one
     mine = assets.update().where(assets.c.id == asset.id)
-    connection.execute(mine.values(erased=now, erase_again=now, request=request, **ERASED_COLUMNS))
+    columns = {**ERASED_COLUMNS, "fields": lasting_fields(asset)}
+    connection.execute(mine.values(erased=now, erase_again=now, request=request, **columns))
     connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
     for table in (grants, evaluation_grants):
         connection.execute(table.delete().where(table.c.asset == asset.id))

@@ -31,6 +31,8 @@ from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import COMPLETED, FAILED
 from polyshare.operations import journal
 from polyshare.operations.documents import files_document
+from polyshare.operations.evaluations.admission import replace_after_evaluation
+from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.inbox.history import is_replaced
 from polyshare.operations.inbox.withdrawals import follow_withdrawals
 from polyshare.operations.jobs import checkpoints
@@ -135,7 +137,11 @@ def finish(ports: Ports, job: str) -> None:
         rows = connection.execute(mine).mappings()
         journal.append(connection, ports, asset.id, "result", result_document(asset, rows))
         end = State.FAILED if asset.outcome == FAILED else COMPLETED_STATE[asset.kind]
+        if end == State.TRANSLATED:
+            pin_before_change(connection, ports, asset)
         move_asset(connection, asset.id, end)
+        if end == State.EVALUATED:
+            replace_after_evaluation(connection, ports, asset)
         move_job(connection, job, JobState.FAILED if end == State.FAILED else JobState.DONE)
         connection.execute(stages.insert().values(asset=asset.id, stage=end, at=ports.clock.now(), detail=asset.reason))
         queue_result(connection, ports, asset)

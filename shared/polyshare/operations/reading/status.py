@@ -15,7 +15,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
-from polyshare.operations.access import chosen_translation, find
+from polyshare.operations.access import find
+from polyshare.operations.evaluations.pins import chosen_translation, pin_of
 from polyshare.operations.rule import readable, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
@@ -56,6 +57,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         rows = connection.execute(_STAGES, mine).all()
         job = connection.execute(_JOB, mine).first()
         translation = chosen_translation(connection, caller, asset, ports.clock.now())
+        pin = pin_of(connection, asset)
         sources_revoked = asset.kind != Kind.DATASET and connection.scalar(_REVOKED_SOURCE, mine) is not None
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         rejected = connection.execute(_REJECTED, mine).first()
@@ -90,6 +92,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         metrics={name: value for name, value in newest.items() if math.isfinite(value)},
         non_finite_metrics={name: str(value) for name, value in newest.items() if not math.isfinite(value)},
         translation=translation,
+        translation_pinned=pin is not None,
         cursor=rows[-1].row if rows else 0,
     )
 

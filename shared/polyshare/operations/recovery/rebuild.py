@@ -29,7 +29,7 @@ from polyshare.ledger.record import COMPLETED, FAILED, result_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
 from polyshare.operations.documents import PERMANENT
-from polyshare.operations.evaluations import grants, requirements
+from polyshare.operations.evaluations import grants, pins, requirements
 from polyshare.operations.governance import aliases, attestations, moves
 from polyshare.operations.governance.following import restore_visibilities
 from polyshare.operations.governance.govern import replace_grant
@@ -147,7 +147,7 @@ def _common_values(registration: Mapping[str, Any], state: AssetState, now: floa
 def _erased_values(registration: Mapping[str, Any], result_anchored: float | None) -> dict[str, Any]:
     """The columns of an erased asset. Its document also has the outcome and the revocation."""
     values = {name: registration[name] for name in ("revoked", "revocation_reason", "outcome")}
-    values |= {"state": State.REGISTERED, "fields": {}}
+    values |= {"state": State.REGISTERED, "fields": registration.get("fields", {})}
     if Kind(registration["kind"]).is_made_by_job:
         values["request"] = {"erased": True}
         values["result_anchored"] = result_anchored
@@ -248,6 +248,8 @@ def _replay(connection: sa.Connection, row: Asset, change: Mapping[str, Any]) ->
             aliases.restore(connection, row, change)
         case requirements.REQUIRED:
             requirements.restore(connection, row, change)
+        case pins.PINNED | pins.UNPINNED:
+            pins.restore(connection, row, change)
         case moves.RECORDED:
             moves.restore_record(connection, row, change)
         case "attest":

@@ -32,8 +32,8 @@ from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.job_request import JobRequest
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import check_fields
-from polyshare.errors import Conflict, Erased, Invalid, Mismatch, TooLarge
-from polyshare.operations.access import check_content, find, organisation_of
+from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
+from polyshare.operations.access import check_content, find, hold_source, organisation_of
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.reserve import redeem
@@ -149,7 +149,7 @@ def _begin(
         values |= {"access": Access.MODEL, "visibility": model.visibility}
     for position, (parent, role) in enumerate(declaration.parents):
         if role != "model":  # a translation is erased with its model, whenever it was declared
-            _hold_source(connection, parent)
+            hold_source(connection, parent)
         connection.execute(parents.insert(), {"asset": asset, "position": position, "parent": parent, "role": role})
     if declaration.job:
         organisations = sorted(caller.organisations)
@@ -163,13 +163,6 @@ def _begin(
     open_upload(connection, ports, asset, organisation, manifest, reused)
     check_declared(connection, ports, organisation, asset, trains=declaration.job is Action.TRAIN)
     return [entry.path for entry in absent]
-
-
-def _hold_source(connection: sa.Connection, source: str) -> None:
-    """Lock a source, so that pruning waits and then finds the new link. Raises Erased if an erasure came first."""
-    erased = sa.select(assets.c.erased).where(assets.c.id == source).with_for_update(read=True)
-    if connection.scalar(erased) is not None:
-        raise Erased(f"{source} was erased in the meantime: use another version")
 
 
 def _claim_key(connection: sa.Connection, entry: Mapping[str, Any]) -> str | None:

@@ -24,10 +24,11 @@ from polyshare.domain.job_request import EVALUATION_SCHEMA, EvaluationRequest
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
-from polyshare.operations.access import chosen_translation, note, organisation_of
+from polyshare.operations.access import note, organisation_of
 from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
 from polyshare.operations.evaluations.parameters import check_parameters
+from polyshare.operations.evaluations.pins import chosen_translation, newest_translation
 from polyshare.operations.evaluations.training_data import training_data
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
@@ -94,6 +95,8 @@ def _translation(connection: sa.Connection, caller: Caller, body: Evaluate, now:
         if found.state not in COMPLETE:
             raise Conflict(f"{body.model} is {found.state}: wait until it is trained, or add --wait")
         chosen = chosen_translation(connection, caller, found, now)
+        if chosen is None:  # a version whose alias has a requirement serves its first translation only after this
+            chosen = newest_translation(connection, caller, found, now)
         if chosen is None:
             raise Conflict(f"{body.model} has no ONNX translation yet: translate it, or add --wait")
         found = usable_parent(connection, caller, chosen, None, now, body.allow_revoked, allow_failed=True)

@@ -31,9 +31,10 @@ from polyshare.domain.job_request import (
 )
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
-from polyshare.errors import Conflict, Erased, Invalid
+from polyshare.errors import Conflict, Erased, Forbidden, Invalid
 from polyshare.operations.access import organisation_of, partner_of, requester
-from polyshare.operations.evaluations.requirements import check_new_translation
+from polyshare.operations.evaluations.admission import REPLACEMENT, check_replacement
+from polyshare.operations.evaluations.pins import pin_before_change, unpin_unless_guarded
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
     Declaration,
@@ -84,18 +85,22 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         earlier = _translations_of(connection, caller, model, now)
         is_publisher = (caller.role(model.organisation) or 0) >= Role.PUBLISHER
         partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
+    if body.dtype not in REDUCED and (is_publisher or partner is not None):
+        _update_pin(ports, model.id)
     for other in earlier:
         if _is_usable(other, caller) and _includes(read_request(other.request), request):
             return progress(ports, other.id), False
+    is_replacement = False
     if partner is None:
         organisation_of(caller, model.organisation)
         has_exact = any(_is_usable(other, caller) and "reduced_to" not in other.fields for other in earlier)
         if body.dtype not in REDUCED or not has_exact:  # a reduced translation never replaces an exact one
             with ports.catalogue.reading() as connection:
-                check_new_translation(connection, caller, model)
+                is_replacement = check_replacement(connection, caller, model, now)
     check_published(ports.settings, request["environment"])
     check_published(ports.settings, request["gate"])
-    return declare(ports, caller, _declaration(request, inputs, partner, len(earlier)), None), True
+    declaration = _declaration(request, inputs, partner, len(earlier), is_replacement=is_replacement)
+    return declare(ports, caller, declaration, None), True
 
 
 def translate_trained(ports: Ports, asset: str) -> None:
@@ -116,12 +121,20 @@ def translate_trained(ports: Ports, asset: str) -> None:
         with continue_trace(job.traceparent):  # one event may contain models of several traces
             answer, _ = translate(ports, caller, Translate(model=model.id, allow_revoked=True))
         stage, detail = "translation registered", answer.id
-    except (Invalid, Conflict, Erased) as error:
+    except (Invalid, Conflict, Erased, Forbidden) as error:
         stage, detail = "not translated", error.message
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, model.id)
         if not has_translation_stage(connection, model.id):
             connection.execute(stages.insert().values(asset=model.id, stage=stage, at=ports.clock.now(), detail=detail))
+
+
+def _update_pin(ports: Ports, model: str) -> None:
+    """The requested translation will stand for the model, unless an alias of the model has a requirement."""
+    with ports.catalogue.transaction() as connection:
+        if locked := lock_asset(connection, model):
+            pin_before_change(connection, ports, locked)
+            unpin_unless_guarded(connection, ports, locked)
 
 
 def _model(connection: sa.Connection, caller: Caller, body: Translate, now: float) -> Asset:
@@ -218,7 +231,7 @@ def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
 
 
 def _declaration(
-    request: TranslationRequest, inputs: Mapping[str, Asset], partner: str | None, earlier: int
+    request: TranslationRequest, inputs: Mapping[str, Asset], partner: str | None, earlier: int, *, is_replacement: bool
 ) -> Declaration:
     """The declaration of a new translation. `earlier` is the number of translations that the model has."""
     model = inputs["model"]
@@ -227,6 +240,8 @@ def _declaration(
         fields["reduced_to"] = request["dtype"]
     if partner:
         fields[PARTNER] = partner
+    if is_replacement:
+        fields[REPLACEMENT] = True
     linked = [(one.id, role) for role, one in inputs.items()]
     choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked]).encode()).hexdigest()
     return Declaration(

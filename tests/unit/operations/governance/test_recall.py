@@ -17,6 +17,7 @@ from polyshare.errors import (
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket, Signed
+from tests.support.scored_models import add_model, add_rows, evaluate
 from tests.support.world import ALICE, Files, World, unavailable
 
 
@@ -135,3 +136,20 @@ def test_job_fails_if_its_dataset_was_erased(world: World) -> None:
     row = world.row(assets, model.id)
     assert row.state == "failed"
     assert "erased" in row.reason
+
+
+@pytest.mark.parametrize("descendants", [False, True])
+@pytest.mark.parametrize("working_writes", range(3))
+def test_an_error_of_revoke_says_if_the_revocation_holds(world, monkeypatch, working_writes, descendants):
+    model = add_model(world)
+    evaluate(world, model, add_rows(world))
+    writes = iter([world.store.put] * working_writes)
+    monkeypatch.setattr(world.store, "put", lambda *args, **options: next(writes, unavailable)(*args, **options))
+    body = {"reason": "wrong", "descendants": descendants}
+    try:
+        is_reported = bool(world.govern("revoke", model.id, body))
+    except Unavailable as error:
+        is_reported = "is revoked. Repeat the request" in error.message
+    assert is_reported == status(world.ports, ALICE, model.id).revoked == (working_writes == 2)
+    monkeypatch.undo()
+    assert [found.revoked for found in world.govern("revoke", model.id, body).descendants] == [True, descendants]

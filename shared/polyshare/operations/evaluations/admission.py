@@ -1,0 +1,174 @@
+"""The choice of the translation that a version pins: one that meets the requirements of all its aliases."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+import sqlalchemy as sa
+
+from polyshare.api import Requirement
+from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
+from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.tables import assets, parents
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller, Role, State, alias_reference
+from polyshare.domain.channels import TRANSLATION
+from polyshare.errors import Conflict, Forbidden
+from polyshare.operations.access import note
+from polyshare.operations.evaluations import pins
+from polyshare.operations.evaluations.evidence import Candidate, is_usable, shortfall
+from polyshare.operations.evaluations.requirements import guarded_aliases, requirements_for
+from polyshare.operations.rule import PARTNER, models_of, readable, translates
+
+REPLACEMENT = "replacement"  # a field of a translation that an admin requested instead of a pinned one
+
+
+def admit(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, alias: str) -> None:
+    """Pin a translation for an alias that moves to a locked model. Raises Conflict if none meets its requirements."""
+    if not requirements_for(connection, model, alias):
+        return
+    now = ports.clock.now()
+    served = pins.served_translation(connection, model, now)
+    problem = _first_shortfall(connection, caller, Candidate(model, served), [alias], now)
+    if problem is None:
+        pins.pin_translation(connection, ports, model, served)
+        return
+    replacements = _replacements(connection, model, now) if _may_replace(connection, caller, model, now) else []
+    if _pin_first_that_passes(connection, ports, caller, model, replacements, [alias]):
+        return
+    if replacements and not is_usable(served):
+        problem = _first_shortfall(connection, caller, Candidate(model, replacements[0]), [alias], now) or problem
+    raise Conflict(problem)
+
+
+def replace_on_request(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset) -> None:
+    """Pin a newer translation of a locked model, if the caller may replace the pinned one and the newer one passes."""
+    now = ports.clock.now()
+    if guarded_aliases(connection, model) and _may_replace(connection, caller, model, now):
+        _pin_first_that_passes(connection, ports, caller, model, _replacements(connection, model, now))
+
+
+def replace_after_evaluation(connection: sa.Connection, ports: Ports, evaluation: Asset) -> None:
+    """Pin the replacement that an admin requested, or a version's first translation, if it passes now."""
+    scored = sa.select(parents.c.parent).where(parents.c.asset == evaluation.id, parents.c.role == TRANSLATION)
+    translation = find_asset(connection, sa.select(assets).where(assets.c.id.in_(scored)))
+    assert translation is not None
+    model = lock_asset(connection, models_of(connection, [translation])[translation.id].id)
+    if model is None or not is_usable(model) or not guarded_aliases(connection, model):
+        return
+    now = ports.clock.now()
+    replacements = _replacements(connection, model, now)
+    if pins.served_translation(connection, model, now) is not None:
+        replacements = [replacement for replacement in replacements if REPLACEMENT in replacement.fields]
+    _pin_first_that_passes(connection, ports, Caller(evaluation.owner), model, replacements)
+
+
+def check_replacement(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
+    """Whether a new translation is to replace a pinned one. Raises Forbidden if the caller may not request that."""
+    guarded = guarded_aliases(connection, model)
+    if not _may_replace(connection, caller, model, now):
+        raise Forbidden(
+            f"{model.reference} has the alias {guarded[0]}, which requires an evaluation: only an admin can replace "
+            "its translation, by translating the version and evaluating the new translation"
+        )
+    return bool(guarded)
+
+
+def met_by(connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, now: float) -> str | None:
+    """The id of the translation that a version serves, if it meets the requirement."""
+    served = pins.served_translation(connection, model, now)
+    if (
+        served is None
+        or not is_usable(model)
+        or shortfall(connection, caller, requirement, Candidate(model, served), now)
+    ):
+        return None
+    return served.id
+
+
+def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: str, now: float) -> list[str]:
+    """The problems of the translation that an alias serves, and the reason why a newer one has not replaced it."""
+    if model.kind.noun != "model" or not is_usable(model):
+        return []
+    name, found = alias_reference(model, alias), []
+    served = pins.served_translation(connection, model, now)
+    is_guarded = bool(guarded_aliases(connection, model))
+    replacements = _replacements(connection, model, now) if is_guarded else []
+    if served is None or not is_usable(served):
+        found.append(
+            f"followers of {name} can't use {model.reference}: {_why_unusable(connection, model, served, now)}"
+        )
+    elif problem := _first_shortfall(connection, caller, Candidate(model, served), [alias], now):
+        found.append(f"{name} keeps serving the translation {served.id}, although {problem}")
+    if replacements:
+        candidate = Candidate(model, replacements[0])
+        problem = _first_shortfall(connection, caller, candidate, guarded_aliases(connection, model), now)
+        advice = problem or f"an admin must run: polyshare alias set {model.reference} {alias}"
+        found.append(f"{name} doesn't serve the translation {replacements[0].id} yet: {advice}")
+    return found
+
+
+def _why_unusable(connection: sa.Connection, model: Asset, served: Asset | None, now: float) -> str:
+    command = f"polyshare translate {model.reference} --wait"
+    if served is not None:
+        recalled = "erased" if served.erased is not None else "revoked"
+        return f"its ONNX translation was {recalled}. To make another, run: {command}"
+    newest = pins.newest_translation(connection, pins.registrant_of(model), model, now)
+    state = get_asset(connection, newest).state if newest else None
+    if state in (None, State.FAILED):
+        return f"it has no ONNX translation. Run: {command}"
+    if state == State.TRANSLATED:
+        return "it has no ONNX translation that has met the requirements"
+    return f"its ONNX translation is still {state}"
+
+
+def _may_replace(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
+    if caller.role(model.organisation) == Role.ADMIN or not guarded_aliases(connection, model):
+        return True
+    return pins.served_translation(connection, model, now) is None
+
+
+def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
+    """The translations that could replace the served one, newest first. A reduced one never replaces an exact one."""
+    query = sa.select(assets).where(translates([model.id]), readable(pins.registrant_of(model), now))
+    finished = find_assets(
+        connection, query.where(assets.c.state == State.TRANSLATED).order_by(assets.c.created.desc())
+    )
+    usable = [translation for translation in finished if is_usable(translation) and PARTNER not in translation.fields]
+    exact = [translation for translation in usable if "reduced_to" not in translation.fields]
+    served = pins.served_translation(connection, model, now)
+    if served is None or not is_usable(served):
+        return exact or usable
+    return [translation for translation in exact or usable if translation.created > served.created]
+
+
+def _pin_first_that_passes(
+    connection: sa.Connection,
+    ports: Ports,
+    caller: Caller,
+    model: Asset,
+    translations: list[Asset],
+    new_aliases: Collection[str] = (),
+) -> bool:
+    """Returns False if none meets the requirements of both the model's aliases and the new ones."""
+    now = ports.clock.now()
+    aliases = [*new_aliases, *guarded_aliases(connection, model)]
+    for translation in translations:
+        if _first_shortfall(connection, caller, Candidate(model, translation), aliases, now) is None:
+            pins.pin_translation(connection, ports, model, translation)
+            note(connection, caller, "replace translation", model, now, detail={"translation": translation.id})
+            return True
+    return False
+
+
+def _first_shortfall(
+    connection: sa.Connection, caller: Caller, candidate: Candidate, aliases: Collection[str], now: float
+) -> str | None:
+    """Why a candidate fails a requirement of these aliases; None if it meets them all."""
+    for alias in aliases:
+        for requirement in requirements_for(connection, candidate.model, alias):
+            if problem := shortfall(connection, caller, requirement, candidate, now, alias):
+                return (
+                    f"{alias_reference(candidate.model, alias)} has a requirement on {requirement.dataset}: {problem}"
+                )
+    return None

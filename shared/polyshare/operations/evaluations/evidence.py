@@ -1,0 +1,180 @@
+"""Compares the evaluations of a translation with a requirement."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+import sqlalchemy as sa
+
+from polyshare.api import Evaluation, Requirement
+from polyshare.catalogue.assets import Asset, find_assets, get_asset
+from polyshare.catalogue.tables import aliases, assets
+from polyshare.domain.assets import Caller, State
+from polyshare.domain.bounds import ScoreBound, read_bounds
+from polyshare.domain.scores import merit
+from polyshare.errors import Conflict
+from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
+from polyshare.operations.evaluations import pins
+from polyshare.operations.evaluations.missing_metric import why_missing
+from polyshare.operations.evaluations.requirements import guarding_names
+from polyshare.operations.evaluations.views import result_of, view_of
+
+
+@dataclass(frozen=True, slots=True)
+class Candidate:
+    """A version, with the translation that an alias would serve. None if the version has no finished one."""
+
+    model: Asset
+    translation: Asset | None
+
+
+@dataclass(frozen=True, slots=True)
+class _Scored:
+    """A candidate's scores, as a requirement compares them."""
+
+    name: str  # of the candidate, for messages
+    scores: Mapping[str, float]
+    labels: tuple[object, object]  # their column and their number
+    is_shown: bool  # whether a message to the caller may contain the scores
+
+    def show(self, metric: str) -> str:
+        value = f" ({self.scores[metric]:.6g})" if self.is_shown else ""
+        return f"the {metric} of {self.name}{value}"
+
+
+def shortfall(
+    connection: sa.Connection,
+    caller: Caller,
+    requirement: Requirement,
+    candidate: Candidate,
+    now: float,
+    alias: str | None = None,
+) -> str | None:
+    """Why a candidate fails a requirement, in words for the caller. `alias` defaults to that of the requirement."""
+    rival = rival_of(connection, candidate.model, alias or requirement.alias, now) if requirement.no_worse else None
+    try:
+        _check(connection, caller, requirement, candidate, rival, now)
+    except Conflict as error:
+        return error.message
+    return None
+
+
+def rival_of(connection: sa.Connection, model: Asset, alias: str, now: float) -> Candidate | None:
+    """The version of the model's name that had the alias last, with the translation that the alias served.
+
+    Removing the alias resets nothing. If that version or its pinned translation is recalled, the one before counts.
+    """
+    move = aliases.c
+    held = sa.select(assets).join(aliases, move.asset == assets.c.id)
+    held = held.where(move.organisation == model.organisation, move.name == model.name)
+    held = held.where(move.alias.in_(guarding_names(alias)), ~move.removed)
+    usable = held.where(assets.c.revoked.is_(None), assets.c.erased.is_(None))
+    for holder in find_assets(connection, usable.order_by(move.at.desc())):
+        pin = pins.last_pin(connection, holder)
+        if pin is None:
+            return Candidate(holder, pins.served_translation(connection, holder, now))
+        if pin.translation is not None and is_usable(translation := get_asset(connection, pin.translation)):
+            return Candidate(holder, translation)
+    return None
+
+
+def is_usable(asset: Asset | None) -> bool:
+    return asset is not None and asset.revoked is None and asset.erased is None
+
+
+def _check(
+    connection: sa.Connection,
+    caller: Caller,
+    requirement: Requirement,
+    candidate: Candidate,
+    rival: Candidate | None,
+    now: float,
+) -> None:
+    if not is_usable(get_asset(connection, requirement.dataset_id)):
+        raise Conflict("that dataset was revoked or erased, so an admin must change the requirement")
+    challenger = _scored(connection, caller, requirement, candidate, now)
+    for bound in _bounds(requirement):
+        if not bound.holds_for(challenger.scores[bound.metric]):
+            raise Conflict(f"{challenger.show(bound.metric)} is not {bound.operator} {bound.value}")
+    if rival is None:
+        return
+    incumbent = _scored(connection, caller, requirement, rival, now)
+    if incumbent.labels != challenger.labels:
+        raise Conflict(f"{challenger.name} and {incumbent.name} were scored on different labels or rows")
+    for metric in requirement.no_worse:
+        if merit(metric, challenger.scores[metric]) < merit(metric, incumbent.scores[metric]):
+            raise Conflict(f"{challenger.show(metric)} is worse than {incumbent.show(metric)}")
+
+
+def _bounds(requirement: Requirement) -> list[ScoreBound]:
+    return [bound for text in requirement.where for bound in read_bounds(text)]
+
+
+def _scored(
+    connection: sa.Connection, caller: Caller, requirement: Requirement, candidate: Candidate, now: float
+) -> _Scored:
+    """Raises Conflict if the candidate lacks a score that is required."""
+    model, translation, name = candidate.model, candidate.translation, _name_of(connection, candidate, now)
+    if translation is not None and not is_usable(translation):
+        raise Conflict(
+            f"the translation of {model.reference} was revoked or erased. Run polyshare translate {model.reference} "
+            "--wait, and evaluate the new translation"
+        )
+    found = _evaluation(connection, requirement, translation) if translation else None
+    command = _evaluate_command(requirement, name)
+    if found is None:
+        raise Conflict(f"{name} has no evaluation with the required options. Run: {command}")
+    is_read = connection.scalar(sa.select(assets.c.id).where(assets.c.id == found.id, reads_evaluation(caller, now)))
+    is_shown = is_read is not None or requirement.rounded_for in caller.organisations
+    # A partner could find exact scores by trying bounds.
+    view = view_of(connection, caller, found, now, for_partner=requirement.rounded_for is not None)
+    _check_rows(view, model, is_shown=is_shown)
+    scores = {}
+    for metric in (*(bound.metric for bound in _bounds(requirement)), *requirement.no_worse):
+        if (score := view.score(metric)) is None:
+            reason = why_missing(view, metric, command) if is_shown else f"ask a reader of the dataset to run {command}"
+            raise Conflict(f"{name} has no {metric}: {reason}")
+        scores[metric] = score.value
+    result = result_of(found)
+    return _Scored(name, scores, (result.get("target"), result.get("rows")), is_shown)
+
+
+def _check_rows(view: Evaluation, model: Asset, *, is_shown: bool) -> None:
+    """Raises Conflict if the model chose its own rows or labels, which could be easier ones."""
+    if view.inherited:
+        flags = _as_flags(view.inherited) if is_shown else f"--param {', '.join(view.inherited)}"
+        raise Conflict(
+            f"the training of {model.reference} chose the scored rows or labels, with {flags}. If that is right for "
+            "this dataset, an admin must add it to the requirement. Then evaluate the model with it"
+        )
+
+
+def _evaluate_command(requirement: Requirement, name: str) -> str:
+    command = shlex.join(["polyshare", "evaluate", name, "--dataset", requirement.dataset, "--wait"])
+    return f"{command} {_as_flags(requirement.parameters)}".rstrip()
+
+
+def _as_flags(parameters: Mapping[str, str]) -> str:
+    return " ".join(f"--param {shlex.quote(f'{name}={value}')}" for name, value in parameters.items())
+
+
+def _evaluation(connection: sa.Connection, requirement: Requirement, translation: Asset) -> Asset | None:
+    """The newest one that counts. Other parameters could choose easier labels or rows."""
+    query = sa.select(assets).where(has_input(translation.id), has_input(requirement.dataset_id))
+    query = query.where(assets.c.state == State.EVALUATED).order_by(assets.c.created.desc())
+    if requirement.rounded_for is not None:
+        found = find_assets(connection, query.where(requested_by(requirement.rounded_for)))
+    else:
+        found = find_assets(connection, query)
+        found = [evaluation for evaluation in found if evaluation.parameters == requirement.parameters]
+    return next(filter(is_usable, found), None)
+
+
+def _name_of(connection: sa.Connection, candidate: Candidate, now: float) -> str:
+    """The reference with which `polyshare evaluate` scores the candidate."""
+    served = pins.served_translation(connection, candidate.model, now)
+    if candidate.translation is None or candidate.translation == served:
+        return candidate.model.reference
+    return candidate.translation.id

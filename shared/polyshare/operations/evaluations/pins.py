@@ -1,0 +1,146 @@
+"""The translation that stands for a version. `chosen_translation` decides this for every door.
+
+Clients resolve an alias to a version, and then ask for the translation of that version. So the decision belongs to the
+version: an alias with a requirement pins one translation, and the version serves no other. `admission` chooses it.
+
+A pin is a stage of the version, and a change in its journal. It outlasts the alias until somebody requests another
+translation, because a client may have resolved the alias just before it moved.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset, get_asset
+from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.tables import assets, stages
+from polyshare.context import Ports
+from polyshare.domain.assets import COMPLETE, Caller, Role, State
+from polyshare.operations import journal
+from polyshare.operations.evaluations.requirements import guarded_aliases
+from polyshare.operations.rule import BY_READER, is_offered, models_of, reader, translates
+
+PINNED, UNPINNED = "translation pinned", "translation unpinned"  # stages, and changes in the journal
+
+# Built once: SQLAlchemy takes as long to build a statement as to run it, and clients poll the status.
+_MODEL: sa.BindParameter[str] = sa.bindparam("asset")
+_PINS = (
+    sa.select(stages.c.stage, stages.c.detail)
+    .where(stages.c.asset == _MODEL, stages.c.stage.in_((PINNED, UNPINNED)))
+    .order_by(stages.c.row.desc())
+    .limit(2)
+)
+_TRANSLATIONS = (
+    sa.select(assets.c.id, assets.c.fields)
+    .where(translates([_MODEL]), BY_READER)
+    .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
+    .order_by(assets.c.created.desc())
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Pin:
+    """The only translation that a version serves; None if it had no finished one when it was pinned."""
+
+    translation: str | None
+
+
+def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
+    """The id of the translation that stands for a model: the pinned one, even if it is revoked, or else the newest."""
+    pin = pin_of(connection, model)
+    if pin is None:
+        return newest_translation(connection, caller, model, now)
+    readable = {row.id for row in _readable_translations(connection, caller, model, now)}
+    return pin.translation if pin.translation in readable else None
+
+
+def newest_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
+    """The id of a model's newest usable translation. It is unfinished or has failed if no other is usable."""
+    rows = _readable_translations(connection, caller, model, now)
+    rows.sort(key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
+    return next((row.id for row in rows if is_offered(row.fields, caller)), None)
+
+
+def served_translation(connection: sa.Connection, model: Asset, now: float) -> Asset | None:
+    """The finished translation that a model serves to its own organisation. It may be revoked or erased."""
+    pin = pin_of(connection, model)
+    chosen = pin.translation if pin else newest_translation(connection, registrant_of(model), model, now)
+    if chosen is None:
+        return None
+    translation = get_asset(connection, chosen)
+    return translation if translation.state == State.TRANSLATED else None
+
+
+def pin_of(connection: sa.Connection, model: Asset) -> Pin | None:
+    """The pin that holds now."""
+    if model.kind.noun != "model" or model.erased is not None:
+        return None
+    changes = connection.execute(_PINS, {"asset": model.id}).all()
+    if not changes:
+        return None
+    # A rebuild can give an unpinned version an alias, from a move whose commit had failed.
+    if changes[0].stage == UNPINNED and not guarded_aliases(connection, model):
+        return None
+    return last_pin(connection, model)
+
+
+def last_pin(connection: sa.Connection, model: Asset) -> Pin | None:
+    """The newest pin, even if it no longer holds."""
+    found = connection.execute(_PINS.where(stages.c.stage == PINNED), {"asset": model.id}).first()
+    return None if found is None else Pin(found.detail)
+
+
+def pin_translation(connection: sa.Connection, ports: Ports, model: Asset, translation: Asset | None) -> None:
+    """Let a locked model serve only this translation, or none."""
+    _change(connection, ports, model, PINNED, translation.id if translation else None)
+
+
+def unpin_unless_guarded(connection: sa.Connection, ports: Ports, model: Asset) -> None:
+    """Let a locked model serve its newest translation again, unless one of its aliases has a requirement."""
+    if pin_of(connection, model) and not guarded_aliases(connection, model):
+        _change(connection, ports, model, UNPINNED, None)
+
+
+def pin_before_change(connection: sa.Connection, ports: Ports, asset: Asset) -> None:
+    """Call this before a model gets a translation, and before a translation ends, is recalled or gets other readers.
+
+    Earlier releases recorded no pins. So a version that they guarded gets its pin here, for the translation that it
+    has served until now.
+    """
+    model = models_of(connection, [asset]).get(asset.id, asset)
+    if not _lacks_pin(connection, model):
+        return
+    lock_asset(connection, model.id)
+    model = get_asset(connection, model.id)
+    if _lacks_pin(connection, model):
+        pin_translation(connection, ports, model, served_translation(connection, model, ports.clock.now()))
+
+
+def restore(connection: sa.Connection, model: Asset, change: Mapping[str, Any]) -> None:
+    """Insert a change from its journal entry."""
+    values = {"stage": change["change"], "at": change["at"], "detail": change["translation"]}
+    connection.execute(stages.insert().values(asset=model.id, **values))
+
+
+def registrant_of(model: Asset) -> Caller:
+    """The caller whose view of the translations counts for a requirement."""
+    return Caller(model.owner, {model.organisation: Role.READER})
+
+
+def _lacks_pin(connection: sa.Connection, model: Asset) -> bool:
+    return model.erased is None and bool(guarded_aliases(connection, model)) and pin_of(connection, model) is None
+
+
+def _readable_translations(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> list[sa.Row[Any]]:
+    if model.kind.noun != "model" or model.state not in COMPLETE:
+        return []
+    return list(connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}))
+
+
+def _change(connection: sa.Connection, ports: Ports, model: Asset, change: str, translation: str | None) -> None:
+    restore(connection, model, {"change": change, "at": ports.clock.now(), "translation": translation})
+    journal.append(connection, ports, model.id, change, {"translation": translation})

@@ -1,0 +1,203 @@
+"""An alias with a requirement serves only the translation that met it, whatever happens to the others."""
+
+import pytest
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import stages
+from polyshare.errors import Conflict, Forbidden
+from polyshare.operations.evaluations.pins import PINNED
+from polyshare.operations.reading.archive import translation_of
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.rebuild import rebuild
+from tests.support.scored_models import add_bad_model, add_model, add_rows, evaluate
+from tests.support.scored_models import translation as translation_files
+from tests.support.world import ADMIN, ALICE, CAROL, World
+
+
+@pytest.fixture
+def world(database):
+    return World(settings={"database": database})
+
+
+@pytest.fixture
+def dataset(world):
+    return add_rows(world)
+
+
+@pytest.fixture
+def model(world, dataset):
+    """A version that has met the requirement of production, but doesn't have the alias yet."""
+    version = add_model(world)
+    require(world, dataset)
+    evaluate(world, version, dataset)
+    return version
+
+
+def require(world, dataset, alias="production", where=("f1>=0.9",), **terms):
+    return world.govern(
+        "require", "acme%2Flate", {"alias": alias, "dataset": dataset.id, "where": where, **terms}, ADMIN
+    )
+
+
+def promote(world, model, alias="production", caller=ALICE):
+    return world.govern("alias", model.id, {"alias": alias}, caller)
+
+
+def translate(world, model, caller=ALICE, opset=15):
+    translation = world.post("translate", "/", {"model": model.id, "opset": opset}, caller)
+    world.settle()
+    return translation
+
+
+def served(world, model, caller=ALICE):
+    """Released clients ask for the translation by the version's id."""
+    return status(world.ports, caller, model.id).translation
+
+
+def recall(world, action, asset):
+    world.govern(action, asset, {"reason": "wrong"} if action == "revoke" else {"confirm": asset}, ADMIN)
+
+
+def rebuilt(world):
+    world.lose_database()
+    rebuild(world.ports)
+    world.settle()
+
+
+@pytest.mark.parametrize("alias", ["production", "stage.production"])
+def test_a_job_that_ends_after_the_move_replaces_nothing(world, model, dataset, alias):
+    evaluated = served(world, model)
+    late = world.post("translate", "/", {"model": model.id, "opset": 15})
+    promote(world, model, alias)
+    world.settle()
+    assert served(world, model) == translation_of(world.ports, ALICE, f"acme/late@{alias}") == evaluated
+    assert evaluate(world, model, dataset).translation == evaluated
+    evaluate(world, late, dataset)
+    (warning,) = promote(world, model, alias).warnings
+    assert warning.endswith(f"an admin must run: polyshare alias set acme/late@1 {alias}")
+    rebuilt(world)
+    assert served(world, model) == evaluated
+    assert promote(world, model, alias, ADMIN).warnings == []
+    assert served(world, model) == late.id
+
+
+def test_an_admins_replacement_is_served_when_it_meets_the_requirements_of_all_aliases(world, model, dataset):
+    first, april = served(world, model), add_rows(world, name="april")
+    require(world, april, "edge")
+    evaluate(world, model, april)
+    for alias in ("production", "edge"):
+        promote(world, model, alias)
+    with pytest.raises(Forbidden, match="only an admin"):
+        translate(world, model)
+    second = translate(world, model, ADMIN)
+    evaluate(world, second, dataset)
+    listed = promote(world, model, caller=ADMIN)
+    assert f"Run: polyshare evaluate {second.id} --dataset acme/april@1 --wait" in listed.warnings[0]
+    assert [served(world, model), *(found.met_by for found in listed.requirements)] == [first] * 3
+    evaluate(world, second, april)
+    assert [found.met_by for found in world.get("govern", f"/{model.id}/aliases").requirements] == [second.id] * 2
+    rebuilt(world)
+    assert served(world, model) == second.id
+
+
+@pytest.mark.parametrize("action", ["revoke", "erase"])
+@pytest.mark.parametrize("is_from_earlier_release", [False, True])
+def test_no_other_translation_stands_in_for_a_recalled_one(world, model, dataset, action, is_from_earlier_release):
+    newer = translate(world, model)
+    evaluate(world, newer, dataset)
+    require(world, dataset, no_worse=["f1"])
+    promote(world, model)
+    if is_from_earlier_release:
+        forget_pins(world)
+    recall(world, action, newer.id)
+    rebuilt(world)
+    assert served(world, model) == newer.id
+    assert f"its ONNX translation was {action}d" in promote(world, model).warnings[0]
+    replacement = translate(world, model, ADMIN, opset=14)
+    assert served(world, model) == newer.id
+    evaluate(world, replacement, dataset)
+    assert served(world, model) == replacement.id
+
+
+def forget_pins(world):
+    """Earlier releases recorded none."""
+    with world.catalogue.transaction() as connection:
+        connection.execute(sa.delete(stages).where(stages.c.stage == PINNED))
+
+
+def test_a_registry_of_an_earlier_release_keeps_serving_the_same_translation(world, model):
+    promote(world, model)
+    unevaluated = translate(world, model, ADMIN)
+    world.post("translate", "/", {"model": model.id, "opset": 14}, ADMIN)
+    forget_pins(world)
+    assert served(world, model) == unevaluated.id
+    world.settle()
+    assert served(world, model) == unevaluated.id
+
+
+def test_a_partner_gets_the_pinned_translation_or_none(world, model):
+    evaluated = served(world, model)
+    promote(world, model)
+    world.govern("share", model.id, {"organisation": "other"})
+    translate(world, model, CAROL)
+    assert served(world, model, CAROL) == evaluated
+    world.govern("unshare", model.id, {"organisation": "other"})
+    world.govern("visibility", model.id, {"visibility": "public"})
+    translate(world, model, ADMIN, opset=14)
+    world.govern("visibility", evaluated, {"visibility": "private"})
+    assert served(world, model, CAROL) is None
+
+
+def test_a_pin_outlasts_its_alias_until_the_next_request_for_a_translation(world, model, dataset):
+    evaluated = served(world, model)
+    promote(world, model)
+    translate(world, model, ADMIN)
+    world.govern("unalias", "acme%2Flate@production", {})
+    assert served(world, model) == evaluated
+    newest = translate(world, model, opset=14)
+    rebuilt(world)
+    assert served(world, model) == newest.id
+    with pytest.raises(Conflict, match="has no evaluation"):
+        promote(world, model)
+
+
+def test_a_later_requirement_keeps_the_served_translation_and_says_that_it_fails(world, dataset):
+    bad = add_bad_model(world)
+    first = served(world, bad)
+    evaluate(world, bad, dataset)
+    promote(world, bad)
+    late = world.post("translate", "/", {"model": bad.id, "opset": 15})
+    listed = require(world, dataset)
+    world.settle()
+    assert (served(world, bad), listed.requirements[0].met_by) == (first, None)
+    assert "is not >= 0.9" in listed.warnings[0]
+    evaluate(world, translate(world, bad, ADMIN, opset=14), dataset)
+    assert served(world, bad) == first
+    world.govern("unrequire", bad.id, {"alias": "production"}, ADMIN)
+    assert served(world, bad) not in (first, late.id)
+
+
+def test_a_version_without_a_translation_serves_its_first_one_after_the_evaluation(world, model, dataset):
+    files = {"model.bin": b"weights"}
+    assert "it has no ONNX translation" in promote(world, world.imported(files, name="plain")).warnings[0]
+    assert promote(world, dataset).warnings == []
+    untranslated = world.imported(translation_files(), name="late", metadata={"framework": "onnx"})
+    promote(world, untranslated, "edge")
+    require(world, dataset, "edge")
+    first = translate(world, untranslated)
+    assert served(world, untranslated) is None
+    evaluate(world, untranslated, dataset)
+    assert served(world, untranslated) == first.id
+
+
+@pytest.mark.parametrize("action", ["revoke", "erase"])
+def test_aliases_and_requirements_of_a_recalled_version_can_be_removed(world, model, dataset, action):
+    promote(world, model)
+    recall(world, action, model.id)
+    assert require(world, dataset, "edge").requirements
+    assert world.govern("unalias", "acme%2Flate@production", {}).moves[0].removed
+    world.govern("unrequire", "acme%2Flate", {"alias": "production"}, ADMIN)
+    world.settle(sweeps=1)
+    rebuilt(world)
+    listed = world.get("govern", f"/{model.id}/aliases")
+    assert (listed.moves[0].removed, [found.alias for found in listed.requirements]) == (True, ["edge"])
