@@ -165,3 +165,31 @@ def test_a_grant_that_would_hide_nothing_is_refused(world):
     ):
         with pytest.raises(Invalid, match=error):
             grant(world, asset)
+
+
+@pytest.mark.parametrize(("columns", "shown"), [({}, {}), ({"late": "text"}, {"target": "late"})])
+def test_a_partner_sees_only_parameters_about_columns_and_only_with_the_columns(world, columns, shown):
+    parameters = {"target": "late", "positive": MARKER, "missing": MARKER}
+    granted = grant(world, add_rows(world), parameters=parameters, columns=columns)
+    assert granted.evaluate_only[0].terms.parameters == parameters
+    assert world.get("evaluate", "/acme%2Fmarch/evaluations", CAROL).grant.terms.parameters == shown
+
+
+@pytest.mark.parametrize("ending", ["cancel", "revoke", "erase", "prune"])
+def test_nothing_gives_an_evaluation_back_to_the_partner(world, ending):
+    dataset, model, other = add_rows(world), add_model(world, CAROL), add_model(world, CAROL)
+    grant(world, dataset, evaluations=1)
+    queued = world.post("evaluate", "/", {"model": model.id, "dataset": dataset.id}, CAROL)
+    if ending != "cancel":
+        world.settle()
+    if ending == "prune":
+        assert world.govern("prune", "other%2Flate", {"keep": 1, "confirm": [model.id]}, CAROL).versions
+    else:
+        bodies = {"cancel": {}, "revoke": {"reason": "wrong"}, "erase": {"confirm": queued.id}}
+        world.govern(ending, queued.id, bodies[ending])
+    for _ in range(2):
+        world.settle(sweeps=1)
+        with pytest.raises(Forbidden, match="all of its evaluations"):
+            evaluate(world, other, dataset, CAROL)
+        world.lose_database()
+        rebuild(world.ports)

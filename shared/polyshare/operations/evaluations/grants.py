@@ -14,6 +14,8 @@ from polyshare.operations.access import find, find_where
 from polyshare.operations.evaluation_rule import evaluable, has_input, requested_by
 
 GRANTED = "share to evaluate"  # a change in the journal, and an action in the audit log
+# The parameters about columns. Others can quote a label, a cell or the name of a sheet.
+_SHOWN_WITH_COLUMNS = ("target", "task", "text", "drop", "numbers", "categories", "time", "group")
 
 
 def find_evaluable(
@@ -50,7 +52,26 @@ def grants_of(connection: sa.Connection, dataset: str) -> list[EvaluationGrant]:
     ]
 
 
+def grant_for_partner(grant: EvaluationGrant) -> EvaluationGrant:
+    """The fields of a grant that its partner may see. Parameters name columns, so they are shown only with those."""
+    terms = grant.terms
+    shown = _SHOWN_WITH_COLUMNS if terms.columns else ()
+    return EvaluationGrant(
+        organisation=grant.organisation,
+        by=grant.by,
+        at=grant.at,
+        expires=grant.expires,
+        used=grant.used,
+        terms=EvaluationTerms(
+            evaluations=terms.evaluations,
+            least_rows=terms.least_rows,
+            columns=terms.columns,
+            parameters={name: value for name, value in terms.parameters.items() if name in shown},
+        ),
+    )
+
+
 def count_used(connection: sa.Connection, dataset: str, partner: str) -> int:
-    """A partner's evaluations on a dataset, including failed ones and those of earlier grants."""
+    """A partner's evaluations on a dataset, including failed, revoked and erased ones, and those of earlier grants."""
     query = sa.select(sa.func.count()).select_from(assets).where(has_input(dataset), requested_by(partner))
     return connection.execute(query).scalar_one()

@@ -39,7 +39,7 @@ from polyshare.operations.evaluation_rule import (
     partner_of_evaluation,
     reads_evaluation,
 )
-from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.evaluations.grants import find_evaluable, grant_for_partner
 from polyshare.operations.rule import models_of, readable, standing, translates
 
 MOST_LISTED = 1000
@@ -74,7 +74,8 @@ def evaluations(ports: Ports, caller: Caller, reference: str) -> Evaluations:
             raise Invalid(f"{reference} is an evaluation: name a model or a dataset")
         inputs = [asset.id, *connection.scalars(sa.select(assets.c.id).where(translates([asset.id])))]
         found = seen(connection, caller, [has_input(*inputs)], now, MOST_LISTED + 1)
-    return Evaluations(found[:MOST_LISTED], grant, truncated=len(found) > MOST_LISTED)
+    shown_grant = grant_for_partner(grant) if grant else None
+    return Evaluations(found[:MOST_LISTED], shown_grant, truncated=len(found) > MOST_LISTED)
 
 
 def seen(
