@@ -12,14 +12,16 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 
 from polyshare.api import Prune, Pruned, PrunedVersion
-from polyshare.catalogue.assets import get_asset
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import UNFINISHED
 from polyshare.catalogue.tables import assets, evaluation_grants, files, grants, jobs, parents, requirements
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, State, Visibility
+from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.errors import Forbidden, Invalid, NotFound
 from polyshare.operations.access import current_aliases
-from polyshare.operations.evaluations.requirements import HOLDS
+from polyshare.operations.evaluations.evidence import rival_of
+from polyshare.operations.evaluations.requirements import HOLDS, requirements_of
 from polyshare.operations.governance.recall import begin_erasure, end_erasure
 from polyshare.operations.rule import governable, readable
 
@@ -84,6 +86,8 @@ def _plan(
         *_recent(versions, body, now),
         *_not_erasable(connection, ids, versions),
         *_needed(connection, ids),
+        *_needed_by_jobs(connection, ids),
+        *_rivals(connection, get_asset(connection, versions[0].id), now),
         *_newest_for_some(connection, ids, versions, now),
         *_unconfirmed(versions, body),
     ):
@@ -150,6 +154,26 @@ def _needed(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[st
     translated = sa.select(parents.c.parent).where(parents.c.parent.in_(ids), parents.c.role == "model")
     for asset in connection.scalars(translated.where(has_child.where(link.c.parent == parents.c.asset).exists())):
         yield asset, "its translation is the source of another asset"
+
+
+def _needed_by_jobs(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[str, str]]:
+    """Versions that an unfinished job reads, or whose translation it reads or makes."""
+    job_inputs = sa.select(parents.c.parent).join(jobs, jobs.c.asset == parents.c.asset)
+    job_inputs = job_inputs.where(jobs.c.state.in_(UNFINISHED))
+    link = parents.alias()
+    translated = sa.select(link.c.parent).where(link.c.role == "model", link.c.asset.in_(job_inputs))
+    for asset in connection.scalars(ids.where(assets.c.id.in_(job_inputs) | assets.c.id.in_(translated))):
+        yield asset, "an unfinished job needs it"
+
+
+def _rivals(connection: sa.Connection, version: Asset, now: float) -> Iterator[tuple[str, str]]:
+    """The versions with which requirements compare the next holder of an alias. `version` is any of the name."""
+    for requirement in requirements_of(connection, version):
+        if not requirement.no_worse:
+            continue
+        for alias in (requirement.alias, STAGE_PREFIX + requirement.alias):
+            if rival := rival_of(connection, version, alias, now):
+                yield rival.model.id, f"the requirement of {requirement.alias} compares with it"
 
 
 def _newest_for_some(

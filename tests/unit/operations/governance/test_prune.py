@@ -5,13 +5,16 @@ from contextlib import suppress
 
 import pytest
 import sqlalchemy as sa
+from msgspec.structs import replace
 
 from polyshare.catalogue.tables import assets
 from polyshare.domain.assets import Kind
-from polyshare.errors import Erased, Forbidden, Invalid, NotFound
+from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
+from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.operations.reading.status import status
 from polyshare.operations.storage.usage import operator_usage
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, World
+from tests.support.scored_models import add_model, add_rows
+from tests.support.world import ADMIN, ALICE, BOB, CAROL, Files, World
 
 SKLEARN = {"framework": "scikit-learn"}
 
@@ -135,3 +138,70 @@ def test_unclear_requests_are_refused(name, body):
     add(world, 2)
     with pytest.raises(Invalid):
         prune(world, name=name, **body)
+
+
+@pytest.mark.parametrize("job", ["evaluate", "translate"])
+def test_a_job_that_is_queued_after_the_plan_keeps_its_model_until_it_ends(world, job):
+    old, _, dataset = add_model(world), add_model(world), add_rows(world)
+    assert numbers(prune(world, name="late", keep=1)) == [1]
+    options = {"dataset": dataset.id} if job == "evaluate" else {"opset": 15}
+    queued = world.post(job, "/", {"model": old.id, **options})
+    assert reasons(prune(world, name="late", keep=1, confirm=[old.id]))[1] == "an unfinished job needs it"
+    world.settle()
+    assert status(world.ports, ALICE, queued.id).state == f"{job}d"
+    assert numbers(prune(world, name="late", keep=1, confirm=[old.id])) == [1]
+
+
+def test_no_evaluation_is_queued_for_a_model_that_is_pruned_at_the_same_time(world):
+    dataset = add_rows(world)
+
+    def request(model):
+        with suppress(Erased):
+            return world.post("evaluate", "/", {"model": model.id, "dataset": dataset.id})
+
+    with ThreadPoolExecutor(2) as pool:
+        for model in [add_model(world) for _ in range(6)][:-1]:
+            queued, pruned = (
+                pool.submit(request, model),
+                pool.submit(prune, world, name="late", keep=1, confirm=[model.id]),
+            )
+            assert bool(queued.result()) != bool(pruned.result().versions)
+
+
+def test_the_version_with_which_a_requirement_compares_is_kept(world):
+    rival, _, dataset = add_model(world), add_model(world), add_rows(world)
+    world.govern("alias", rival.id, {"alias": "production"})
+    world.govern("require", rival.id, {"alias": "production", "dataset": dataset.id, "no_worse": ["f1"]}, ADMIN)
+    world.govern("unalias", "acme%2Flate@production", {})
+    assert reasons(prune(world, name="late", keep=1))[1] == "the requirement of production compares with it"
+
+
+def test_an_upload_sends_the_reused_files_that_are_pruned_before_its_confirmation(world):
+    old = world.dataset({"a": b"old"}, name="data")
+    world.dataset({"a": b"new"}, name="data")
+    files = Files({"a": b"old", "b": b"more"})
+    begun = world.post("register_dataset", "/", {"files": files.listed()})
+    world.upload("register_dataset", begun, files)
+    prune(world, keep=1, confirm=[old.id])
+    with pytest.raises(Conflict) as refused:
+        world.post("register_dataset", f"/{begun.id}/confirm", {})
+    assert (begun.missing, refused.value.fields["missing"]) == (["b"], ["a"])
+    world.upload("register_dataset", replace(begun, missing=["a"]), files)
+    assert world.post("register_dataset", f"/{begun.id}/confirm", {}).id == begun.id
+
+
+@pytest.mark.parametrize("inline", [False, True])
+def test_an_upload_of_known_files_succeeds_if_they_are_pruned_during_its_request(world, monkeypatch, inline):
+    old = world.dataset({"a": b"old"}, name="data")
+    world.dataset({"a": b"new"}, name="data")
+    flush = world.store.flush
+
+    def prune_first(bucket):
+        monkeypatch.undo()
+        prune(world, keep=1, confirm=[old.id])
+        flush(bucket)
+
+    monkeypatch.setattr(world.store, "flush", prune_first)
+    again = world.dataset({"a": b"old"}, inline=inline)
+    assert world.row(assets, old.id).erased
+    assert read_file(world.ports, ALICE, again.id, "a", limit=10) == b"old"
