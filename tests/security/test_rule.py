@@ -49,8 +49,7 @@ def is_partner(caller, facts):
 
 
 def administers(caller, facts):
-    """An erased asset is refused before the role is checked."""
-    return caller.role("acme") == Role.ADMIN or facts.erased
+    return caller.role("acme") == Role.ADMIN
 
 
 REQUIRE = {"alias": "gated", "dataset": "<rows>", "where": ["f1>0"]}

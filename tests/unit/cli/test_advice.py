@@ -62,3 +62,11 @@ def test_partner_sees_the_columns_of_the_split_that_is_scored(late, polyshare):
     late.world.dataset(files, name="trial")
     late.world.settle()
     assert "partner sees the columns dose " in polyshare("share acme/trial@1 partner --evaluate-only 1 --show-columns")
+
+
+def test_alias_set_says_when_followers_have_no_translation(late, polyshare):
+    late.world.imported(name="plain")
+    assert "it has no ONNX translation. Run: polyshare translate acme/plain@1" in polyshare(
+        "alias set acme/plain@1 live"
+    )
+    assert "warning" not in polyshare("alias set acme/late@1 live")
