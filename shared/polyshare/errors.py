@@ -20,13 +20,16 @@ def printable(text: str) -> str:
 
 
 class PolyshareError(Exception):
-    """Base class of all errors of polyshare."""
+    """Base class of all errors of polyshare.
+
+    A message may quote untrusted text, so its line breaks are escaped. Pass each further line as an argument.
+    """
 
     slug: ClassVar[str] = "internal"
     status: ClassVar[int] = 500
 
-    def __init__(self, message: str, **fields: object) -> None:
-        self.message = "\n".join(map(printable, message.split("\n")))  # it may quote untrusted text
+    def __init__(self, message: str, *more_lines: str, **fields: object) -> None:
+        self.message = "\n".join(map(printable, (message, *more_lines)))
         super().__init__(self.message)
         self.fields = fields  # extension members of the problem document; never a secret
 
@@ -90,8 +93,8 @@ class Unavailable(PolyshareError):
 
     slug, status = "unavailable", 503
 
-    def __init__(self, message: str, *, retry_after: int = 2, **fields: object) -> None:
-        super().__init__(message, **fields)
+    def __init__(self, message: str, *more_lines: str, retry_after: int = 2, **fields: object) -> None:
+        super().__init__(message, *more_lines, **fields)
         self.retry_after = retry_after  # seconds
 
 

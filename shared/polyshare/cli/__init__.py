@@ -18,7 +18,7 @@ import click
 
 from polyshare.cli import table
 from polyshare.cli.output import echo, echo_json, style
-from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided
+from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided, printable
 
 FAILED = 1
 UNDECIDED = 2
@@ -71,6 +71,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except click.UsageError as error:
         if as_json:
             _echo_error("usage", error.format_message())
+        is_help = type(error).__name__ == "NoArgsIsHelpError"  # click 8.1 lacks this class
+        if not is_help:
+            error.message = printable(error.message)
         error.show()
         return USAGE
     except (KeyboardInterrupt, click.Abort):
@@ -80,7 +83,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # the reader of our output closed it
         return FAILED
     except click.ClickException as error:
-        return _fail(as_json, "invalid", error.format_message(), FAILED)
+        return _fail(as_json, "invalid", printable(error.format_message()), FAILED)
     except (Unavailable, Undecided, Misconfigured) as error:
         return _fail(as_json, error.slug, error.message, UNDECIDED)
     except PolyshareError as error:
@@ -96,9 +99,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _fail_unexpectedly(as_json: bool, error: Exception) -> int:
     if isinstance(error, OSError):
         where = f"{error.filename}: " if error.filename else ""
-        return _fail(as_json, "system", f"{where}{error.strerror or error}", FAILED)
+        return _fail(as_json, "system", printable(f"{where}{error.strerror or error}"), FAILED)
     message = f"unexpected {type(error).__name__}: {error}; set POLYSHARE_DEBUG=1 to see the traceback"
-    return _fail(as_json, "internal", message, FAILED)
+    return _fail(as_json, "internal", printable(message), FAILED)
 
 
 def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
@@ -119,6 +122,7 @@ def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
 
 
 def _fail(as_json: bool, slug: str, message: str, code: int) -> int:
+    """Each line break in `message` must be our own."""
     if as_json:
         _echo_error(slug, message)
     first, *more = message.split("\n")

@@ -50,7 +50,7 @@ class NotebookBars:
             self._display.update(self)
 
     def note(self, text: str) -> None:
-        print(text)
+        print(printable(text))
 
     def _repr_html_(self) -> str:
         size = f"{show_bytes(self._done)} of {show_bytes(self._total)}"

@@ -135,7 +135,7 @@ class Supervisor:
                 break
         name, ended = child.service.name, child.process.poll()
         what = "did not become ready" if ended is None else f"ended with status {ended}"
-        raise Unavailable(f"{name} {what}; the end of its log:\n{self.log_tail(name)}")
+        raise Unavailable(f"{name} {what}; the end of its log:", *self.log_tail(name).split("\n"))
 
     def _spawn(self, service: Service) -> subprocess.Popen[bytes]:
         def spawn(command: Sequence[str], environ: Mapping[str, str]) -> subprocess.Popen[bytes]:

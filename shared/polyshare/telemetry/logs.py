@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import re
 import sys
+import traceback
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
@@ -19,6 +20,8 @@ from typing import TextIO
 
 import msgspec
 from opentelemetry.trace import SpanContext, get_current_span
+
+from polyshare.errors import printable
 
 _SECRETS = re.compile(
     r"(?P<before>\b(?:bearer|basic)\s+|[?&]x-amz-(?:signature|credential|security-token)=|\b(?:password|token|secret)=|"
@@ -85,11 +88,15 @@ def configure(*, as_json: bool) -> None:
 
 
 class Plain(logging.Formatter):
-    """Plain text with fields."""
+    """One line of plain text with fields, in which control characters are escaped. A traceback follows, indented."""
 
     def format(self, record: logging.LogRecord) -> str:
         fields = " ".join(f"{name}={value}" for name, value in getattr(record, "fields", {}).items())
-        return without_secrets(f"{super().format(record)} {fields}".rstrip())
+        record.message, record.asctime = record.getMessage(), self.formatTime(record)
+        lines = [f"{self.formatMessage(record)} {fields}".rstrip()]
+        if record.exc_info and record.exc_info[1] is not None:
+            lines += [f"  {line}" for line in _traceback_lines(record.exc_info[1])]
+        return "\n".join(printable(without_secrets(line)) for line in lines)
 
 
 class Json(logging.Formatter):
@@ -120,6 +127,13 @@ class _JsonOutput(logging.StreamHandler[TextIO]):
             self.stream.flush()
 
 
+def _traceback_lines(error: BaseException) -> Iterator[str]:
+    """The lines of a traceback. An exception's message counts as one line, because it may quote untrusted text."""
+    for part in traceback.format_exception(error):
+        is_frame = part.startswith("  File ")
+        yield from part.splitlines() if is_frame else [part.strip("\n")]
+
+
 def _as_json(severity: str, entry: Entry) -> bytes:
     second, millisecond = divmod(int(entry.created * 1000), 1000)
     line: dict[str, object] = {
@@ -132,7 +146,10 @@ def _as_json(severity: str, entry: Entry) -> bytes:
     if entry.span.is_valid:
         line["trace_id"] = entry.span.trace_id.to_bytes(16).hex()
         line["span_id"] = entry.span.span_id.to_bytes(8).hex()
-    return _encoder.encode(line)
+    encoded = _encoder.encode(line)
+    if encoded.isascii():
+        return encoded
+    return printable(encoded.decode()).encode()  # JSON itself allows U+2028 and the controls beyond ASCII
 
 
 @lru_cache(maxsize=1)

@@ -134,7 +134,7 @@ def _interval(values: Mapping[str, Scalar], name: str) -> str:
 def _print_warnings(document: AssetDocument) -> None:
     sources = (one for one in document.lineage if one.address != document.address)
     warnings = [f"it was made from {_reference(one)}, which is REVOKED" for one in sources if one.revoked]
-    warnings += str(result_of(document).get("warnings", "")).splitlines()
+    warnings += filter(None, str(result_of(document).get("warnings", "")).split("\n"))
     warnings += data_report(document).texts(Topic.WARNING)
     if warnings:
         echo()

@@ -38,7 +38,7 @@ def reproduce(out: Output, ref: str, attest: AttestOptions) -> int:
         except Unavailable as error:
             if not migration(document):
                 raise
-            raise Unavailable(f"{error.message}\nThis model was registered with release {RELEASE}.") from error
+            raise Unavailable(error.message, f"This model was registered with release {RELEASE}.") from error
         other = ", ".join(path for path, is_same in found.files.items() if not is_same)
         made = attest(client, document, found.outcome, found.machine, f"other bytes: {other}"[:1000] if other else "")
 

@@ -21,7 +21,8 @@ def sign(key: Path, statement: bytes) -> str:
     except (OSError, UnicodeError, subprocess.TimeoutExpired) as error:
         raise Misconfigured(f"can't sign with {key}: {error}") from error
     except subprocess.CalledProcessError as error:
-        raise Misconfigured(f"can't sign with {key}: {error.stderr.decode(errors='replace').strip()}") from error
+        first, *more = error.stderr.decode(errors="replace").strip().splitlines() or [""]
+        raise Misconfigured(f"can't sign with {key}: {first}", *more) from error
     return "".join(line for line in done.stdout.decode().splitlines() if not line.startswith("-----"))
 
 

@@ -45,7 +45,7 @@ def kserve(out: Output, plain: Plain, ref: str, files: bool, kserve: bool, **_: 
         text = manifest(client, ref)
 
     def print_text() -> None:
-        for line in text.splitlines():
+        for line in text.removesuffix("\n").split("\n"):
             echo(line)
 
     out.answer({"manifest": text}, print_text)

@@ -57,7 +57,7 @@ def import_versions(client: Client, source: str, name: str | None = None, **opti
                 raise
             problems.append(f"{original}: {error.message}")
     if problems:
-        raise Conflict("\n".join([f"{len(problems)} of {len(models)} models were not imported completely:", *problems]))
+        raise Conflict(f"{len(problems)} of {len(models)} models were not imported completely:", *problems)
 
 
 class _Import:

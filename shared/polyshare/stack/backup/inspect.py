@@ -71,12 +71,12 @@ def inspect(
     return Backup(backup.folder, index), damage
 
 
-def listed(damage: Sequence[Damage]) -> str:
+def listed(damage: Sequence[Damage]) -> list[str]:
     """Lines for a message."""
     lines = [str(one) for one in damage[:_MOST_LINES]]
     if len(damage) > _MOST_LINES:
         lines.append(f"and {len(damage) - _MOST_LINES:,} more, which polyshare check lists")
-    return "\n".join(lines)
+    return lines
 
 
 def _with_place(backup: Backup, damage: Damage) -> Damage:

@@ -76,11 +76,11 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
 
 
 def _refuse_damage(damage: Sequence[Damage], allow_damaged: bool) -> None:
-    refusal = f"nothing was restored, as the backup is damaged:\n{listed(damage)}\nUse another backup"
+    refusal = "nothing was restored, as the backup is damaged:"
     if any(damaged.subject == LEDGER for damaged in damage):
-        raise Mismatch(refusal)
+        raise Mismatch(refusal, *listed(damage), "Use another backup")
     if damage and not allow_damaged:
-        raise Mismatch(f"{refusal}, or restore the rest with --allow-damaged")
+        raise Mismatch(refusal, *listed(damage), "Use another backup, or restore the rest with --allow-damaged")
 
 
 def _mark_missing(draft: Layout, damage: Sequence[Damage]) -> None:

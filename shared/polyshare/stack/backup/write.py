@@ -87,7 +87,7 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
                 new, damage = writer.write(force, say)
                 if damage and not allow_damaged:
                     way_out = "Repair or erase these assets (see polyshare check), or use --allow-damaged"
-                    raise Mismatch(f"no backup was made, as the registry is damaged:\n{listed(damage)}\n{way_out}")
+                    raise Mismatch("no backup was made, as the registry is damaged:", *listed(damage), way_out)
         _commit(new)
         (folder / LOCK).write_text(registry)
         _remove_leftovers(new)

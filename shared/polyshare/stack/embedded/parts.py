@@ -290,7 +290,7 @@ class Stack:
             finally:
                 deploying.kill()
         if deploying.returncode != 0:
-            raise Unavailable(f"the contracts could not be deployed: {errors.strip()[-2000:]}")
+            raise Unavailable("the contracts could not be deployed:", *errors.strip()[-2000:].split("\n"))
         if "database" not in self._chosen:
             self.layout.database.touch(mode=0o600)
         write_format(self.layout)

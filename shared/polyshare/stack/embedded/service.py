@@ -150,7 +150,8 @@ def _run(*command: str) -> None:
             f"this machine has no {command[0]}: let its own service manager run  polyshare up"
         ) from error
     if done.returncode != 0:
-        raise Misconfigured(f"{shlex.join(command)}: {done.stderr.strip()[-1000:]}")
+        first, *more = done.stderr.strip()[-1000:].split("\n")
+        raise Misconfigured(f"{shlex.join(command)}: {first}", *more)
 
 
 def _is_root() -> bool:

@@ -16,7 +16,7 @@ from types import FrameType
 from sqlalchemy.exc import DBAPIError
 
 from polyshare.client.profile import profile_path, save_profile
-from polyshare.errors import PolyshareError, Unavailable
+from polyshare.errors import PolyshareError, Unavailable, printable
 from polyshare.stack import listening
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
@@ -98,7 +98,8 @@ def up_detached(layout: Layout, port: int | None, address: SiteAddress | None = 
                     _shown(read_json(layout.profile)["url"]), process.pid, str(layout.profile), _is_current(layout)
                 )
             if process.poll() is not None:
-                raise Unavailable(errors.read() or f"the stack ended during its start: see {log}")
+                message = errors.read() or f"the stack ended during its start: see {log}"
+                raise Unavailable(*message.split("\n"))
     process.terminate()
     raise Unavailable(f"the stack was not ready after {_START_SECONDS:.0f} s: see {layout.log}")
 
@@ -220,7 +221,7 @@ def main() -> None:
     """
 
     def stamped(text: str) -> None:
-        print(time.strftime("%Y-%m-%d %H:%M:%S"), text, flush=True)
+        print(time.strftime("%Y-%m-%d %H:%M:%S"), printable(text), flush=True)
 
     try:
         address = SiteAddress(sys.argv[4], int(sys.argv[5]), sys.argv[6]) if len(sys.argv) > 4 else None
@@ -232,7 +233,8 @@ def main() -> None:
             ready=lambda running: stamped("ready"),
         )
     except PolyshareError as error:
-        stamped(error.message)
+        for line in error.message.split("\n"):
+            stamped(line)
         with suppress(BrokenPipeError):  # `up --detach` reads it only during the start
             os.write(int(sys.argv[3]), error.message.encode())
         sys.exit(1)
