@@ -71,10 +71,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except click.UsageError as error:
         if as_json:
             _echo_error("usage", error.format_message())
-        is_help = type(error).__name__ == "NoArgsIsHelpError"  # click 8.1 lacks this class
-        if not is_help:
-            error.message = printable(error.message)
-        error.show()
+        _show_usage(error)
         return USAGE
     except (KeyboardInterrupt, click.Abort):
         echo("interrupted: run the same command again to continue", err=True)
@@ -94,6 +91,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if os.environ.get("POLYSHARE_DEBUG"):
             raise
         return _fail_unexpectedly(as_json, error)
+
+
+def _show_usage(error: click.UsageError) -> None:
+    is_help = type(error).__name__ == "NoArgsIsHelpError"  # click 8.1 lacks this class
+    is_own_text = is_help or isinstance(error, click.MissingParameter)  # these quote no argument
+    shown = error if is_own_text else click.UsageError(printable(error.format_message()), error.ctx)
+    shown.show()
 
 
 def _fail_unexpectedly(as_json: bool, error: Exception) -> int:
