@@ -5,6 +5,7 @@ from __future__ import annotations
 from polyshare.disk.private_files import sync
 from polyshare.errors import Conflict, Misconfigured
 from polyshare.stack.layout import Layout, read_json, write_json
+from polyshare.stack.restore_draft import check_no_draft
 
 FORMAT = 4  # the format that this release writes
 
@@ -12,8 +13,9 @@ FORMAT = 4  # the format that this release writes
 def format_of(layout: Layout) -> int | None:
     """The format of a data folder; None if it has no registry. Changes nothing.
 
-    Raises Misconfigured if its marker is damaged.
+    Raises Misconfigured if its marker is damaged, and Conflict if a restore into it has not finished.
     """
+    check_no_draft(layout)
     if layout.format.exists():
         match read_json(layout.format):
             case {"format": int(number)} if number > 0:

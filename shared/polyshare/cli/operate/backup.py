@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -47,7 +48,10 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
 @click.option("--allow-damaged", is_flag=True, help="Restore the intact part of a damaged backup.")
 @with_json
 def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) -> None:
-    """Check the backup in FOLDER, and make a registry on this machine from it."""
+    """Check the backup in FOLDER, and make a registry on this machine from it.
+
+    If the command is interrupted, run it again. Until it has finished, no registry starts in the data folder.
+    """
     from polyshare.stack.backup.restore import restore as run
 
     layout = Layout.find(data)
@@ -57,7 +61,7 @@ def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) ->
     def print_text() -> None:
         echo(f"restored {done.counts['assets']} assets to {layout.data}, as they were on {when(done.time)}")
         _print_losses(done)
-        _print_witnesses(done, option="" if data is None else f" --data {data}")
+        _print_witnesses(done, option="" if data is None else f" --data {shlex.quote(data)}")
 
     out.answer({**done.counts, "time": done.time, "damage": done.damage, "witnesses": done.witnesses}, print_text)
 
@@ -71,6 +75,7 @@ def _print_losses(done: Restored) -> None:
     if done.counts["rerun"]:
         echo(f"Unfinished jobs that will run again: {done.counts['rerun']}.")
     echo("Clients that saw lost records report a rewritten ledger, until their users run polyshare trust accept.")
+    echo("The message on each device has the steps for that device.")
 
 
 def _print_witnesses(done: Restored, option: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
@@ -71,11 +72,11 @@ def inspect(
     return Backup(backup.folder, index), damage
 
 
-def listed(damage: Sequence[Damage]) -> list[str]:
-    """Lines for a message."""
+def listed(damage: Sequence[Damage], *where: str) -> list[str]:
+    """Lines for a message. `where` are the arguments with which `polyshare check` finds this damage."""
     lines = [str(one) for one in damage[:_MOST_LINES]]
     if len(damage) > _MOST_LINES:
-        lines.append(f"and {len(damage) - _MOST_LINES:,} more, which polyshare check lists")
+        lines.append(f"and {len(damage) - _MOST_LINES:,} more, which polyshare check {shlex.join(where)} lists")
     return lines
 
 

@@ -12,20 +12,22 @@ from time import sleep
 
 from polyshare.bootstrap import build
 from polyshare.disk.progress import Silent
-from polyshare.errors import Conflict, Mismatch
+from polyshare.errors import Misconfigured, Mismatch
 from polyshare.ledger.embedded.log import Standing
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.operations.recovery.check import CheckTally, Damage
 from polyshare.operations.uploads.damage import mark
 from polyshare.ports import Bucket
 from polyshare.settings import Settings
-from polyshare.stack.backup.folder import locked
+from polyshare.stack.backup.folder import Backup, locked
 from polyshare.stack.backup.inspect import LEDGER, inspect, listed, open_backup
-from polyshare.stack.backup.restore_inbox import mark_as_ingested, restore_inbox
+from polyshare.stack.backup.restore_inbox import RestoredDrop, mark_as_ingested, restore_inbox
 from polyshare.stack.backup.restore_objects import put_all
 from polyshare.stack.embedded.opened import opened
+from polyshare.stack.embedded.parts import OWN
 from polyshare.stack.embedded.rebuild import rebuild_database
 from polyshare.stack.layout import Layout
+from polyshare.stack.restore_draft import drafting
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,50 +39,69 @@ class Restored:
 
 
 def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: Callable[[str], None]) -> Restored:
-    """Make a registry in a data folder that is empty or new.
+    """Make a registry in a data folder that is empty or new, or in which a restore has not finished.
 
     Raises Mismatch for a damaged backup; with `allow_damaged`, its intact part is restored.
     """
-    draft = Layout(layout.data / ".restoring")  # inside, because the data folder can be a disk of its own
-    ignored = {draft.data, layout.data / "lost+found"}
-    if layout.data.exists() and set(layout.data.iterdir()) - ignored:
-        raise Conflict(f"{layout.data} is not empty: restore into another folder with --data")
+    _refuse_outside_parts()
     os.umask(0o077)
-    with locked(folder, writing=False):
-        say("checking the backup")
-        backup, damage = inspect(open_backup(folder), CheckTally(), Silent())
-        _refuse_damage(damage, allow_damaged)
-        shutil.rmtree(draft.data, ignore_errors=True)
-        shutil.copytree(backup.state.data, draft.data)
-        if any(damaged.subject.endswith(draft.database.name) for damaged in damage):
-            draft.database.write_bytes(b"")  # only the audit log, tokens and webhooks can't be rebuilt
-        with opened(draft, say) as ports:
-            for bucket in (Bucket.BLOBS, Bucket.JOURNAL):
-                say(f"restoring the objects of {bucket}")
-                put_all(ports.store(), backup, bucket, backup.index.objects[bucket])
-            say(f"restoring the objects of {Bucket.INBOX}")
-            drops = restore_inbox(ports.store(), backup, sleep)
-            for bucket in Bucket:
-                ports.store().flush(bucket)
-    say("rebuilding the catalogue")
-    counts = rebuild_database(draft, say=lambda text: None)  # its messages are about a database that it replaces
-    for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
-        path.unlink()
-    mark_as_ingested(draft.database, drops)
-    _mark_missing(draft, damage)
-    for path in sorted(draft.data.iterdir(), key=lambda path: path == draft.trust_root):  # that one marks a registry
-        path.rename(layout.data / path.name)
-    draft.data.rmdir()
-    witnesses = {witness.url: standing for witness, standing in NodeFolder.of(layout.data).log.ask_witnesses()}
+    arguments = [str(folder), "--allow-damaged"] if allow_damaged else [str(folder)]
+    with drafting(layout, arguments) as draft:
+        with locked(folder, writing=False):
+            say("checking the backup")
+            backup, damage = inspect(open_backup(folder), CheckTally(), Silent())
+            _refuse_damage(folder, damage, allow_damaged)
+            draft.begin()
+            _restore_state(backup, draft.layout, damage)
+            drops = _restore_objects(backup, draft.layout, say)
+        say("rebuilding the catalogue")
+        counts = _rebuild(draft.layout)
+        mark_as_ingested(draft.layout.database, drops)
+        _mark_missing(draft.layout, damage)
+        draft.move_out()
+        witnesses = {witness.url: standing for witness, standing in NodeFolder.of(layout.data).log.ask_witnesses()}
     return Restored(counts, backup.index.time, damage, witnesses)
 
 
-def _refuse_damage(damage: Sequence[Damage], allow_damaged: bool) -> None:
+def _refuse_outside_parts() -> None:
+    """A draft would write to such a store, where a killed restore would leave its objects unnoticed."""
+    variables = [f"POLYSHARE_{name.upper()}" for name in OWN]
+    if chosen := [variable for variable in variables if variable in os.environ]:
+        raise Misconfigured(f"a restore works only with the embedded database and store: unset {' and '.join(chosen)}")
+
+
+def _restore_state(backup: Backup, draft: Layout, damage: Sequence[Damage]) -> None:
+    shutil.copytree(backup.state.data, draft.data, dirs_exist_ok=True)
+    if any(damaged.subject.endswith(draft.database.name) for damaged in damage):
+        draft.database.write_bytes(b"")  # only the audit log, tokens and webhooks can't be rebuilt
+
+
+def _restore_objects(backup: Backup, draft: Layout, say: Callable[[str], None]) -> list[RestoredDrop]:
+    with opened(draft, say) as ports:
+        for bucket in (Bucket.BLOBS, Bucket.JOURNAL):
+            say(f"restoring the objects of {bucket}")
+            put_all(ports.store(), backup, bucket, backup.index.objects[bucket])
+        say(f"restoring the objects of {Bucket.INBOX}")
+        drops = restore_inbox(ports.store(), backup, sleep)
+        for bucket in Bucket:
+            ports.store().flush(bucket)
+    return drops
+
+
+def _rebuild(draft: Layout) -> dict[str, int]:
+    counts = rebuild_database(draft, say=lambda text: None)  # its messages are about a database that it replaces
+    for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
+        path.unlink()
+    return counts
+
+
+def _refuse_damage(folder: Path, damage: Sequence[Damage], allow_damaged: bool) -> None:
     refusal = "nothing was restored, as the backup is damaged:"
+    lines = listed(damage, str(folder))
     if any(damaged.subject == LEDGER for damaged in damage):
-        raise Mismatch(refusal, *listed(damage), "Use another backup")
+        raise Mismatch(refusal, *lines, "Use another backup")
     if damage and not allow_damaged:
-        raise Mismatch(refusal, *listed(damage), "Use another backup, or restore the rest with --allow-damaged")
+        raise Mismatch(refusal, *lines, "Use another backup, or restore the rest with --allow-damaged")
 
 
 def _mark_missing(draft: Layout, damage: Sequence[Damage]) -> None:

@@ -63,9 +63,9 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
     Raises Conflict if the folder has a backup that this one would not contain, unless `force` is set. Raises Mismatch
     if the backup would be incomplete, unless `allow_damaged` is set. The old backup stays after any error.
     """
+    check_format(layout)
     if not layout.trust_root.exists():
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
-    check_format(layout)
     check_embedded(layout)
     registry = read_json(layout.trust_root)["registry"]
     if folder.resolve().is_relative_to(layout.data.resolve()):
@@ -87,7 +87,8 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
                 new, damage = writer.write(force, say)
                 if damage and not allow_damaged:
                     way_out = "Repair or erase these assets (see polyshare check), or use --allow-damaged"
-                    raise Mismatch("no backup was made, as the registry is damaged:", *listed(damage), way_out)
+                    lines = listed(damage, "--data", str(layout.data))
+                    raise Mismatch("no backup was made, as the registry is damaged:", *lines, way_out)
         _commit(new)
         (folder / LOCK).write_text(registry)
         _remove_leftovers(new)

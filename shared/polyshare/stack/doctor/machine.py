@@ -36,6 +36,7 @@ from polyshare.stack import listening
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.restore_draft import restore_command
 from polyshare.stack.seaweedfs.program import find_weed
 from polyshare.web import FUNCTIONS
 
@@ -63,12 +64,12 @@ class Finding:
 def examine(layout: Layout) -> list[Finding]:
     """Check the machine, and the stack if it is running. Raises nothing: a check that fails is a finding."""
     checks: list[Callable[[Layout], Iterator[Finding]]] = [_machine, _programs, _sandbox, _gpus, _space]
-    running = holder(layout) is not None
-    if running:
-        checks += [_processes, _functions, _store, _chain, _clock]
+    if restore_command(layout):
+        checks.append(_restore)
+    elif holder(layout) is not None:
+        checks += [_processes, _functions, _store, _chain, _clock, _database, _witnesses]
     else:
-        checks.append(_not_running)
-    checks += [_database, _witnesses]
+        checks += [_not_running, _database, _witnesses]
     findings: list[Finding] = []
     for check in checks:
         try:
@@ -83,6 +84,11 @@ def examine(layout: Layout) -> list[Finding]:
                 )
             )
     return findings
+
+
+def _restore(layout: Layout) -> Iterator[Finding]:
+    advice = f"if it no longer runs, run {restore_command(layout)}"
+    yield Finding("restore", False, f"the restore into {layout.data} has not finished", advice)
 
 
 def _witnesses(layout: Layout) -> Iterator[Finding]:

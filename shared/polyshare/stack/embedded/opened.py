@@ -19,9 +19,9 @@ from polyshare.stack.layout import Layout
 @contextmanager
 def opened(layout: Layout, say: Callable[[str], None]) -> Iterator[Ports]:
     """If the registry is stopped, its store and its chain run during the block. Raises Misconfigured, Conflict."""
+    check_format(layout)
     if not layout.trust_root.exists():
         raise Misconfigured(f"there is no registry in {layout.data}: set its folder with --data")
-    check_format(layout)
     with ExitStack() as started:
         if holder(layout) is None:
             started.enter_context(hold(layout))

@@ -32,13 +32,14 @@ from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.migration import migrate
 from polyshare.stack.processes import Service, Spawn, Supervisor
+from polyshare.stack.restore_draft import check_no_draft
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.timer import Timer, post_sweep
 from polyshare.waiting import wait_until
 
-_OWN = ("database", "s3_endpoint")  # instead of the embedded ones
+OWN = ("database", "s3_endpoint")  # instead of the embedded ones
 _CHOICES = (  # settings of the environment
-    *_OWN,
+    *OWN,
     "database_pool",
     "s3_public_endpoint",
     "s3_region",
@@ -230,7 +231,7 @@ class Stack:
             if "s3_endpoint" in self._chosen:
                 settings["s3_public_endpoint"] = ""
         settings |= self._chosen
-        write_json(self.layout.settings, {**settings, "own": [name for name in _OWN if name in self._chosen]})
+        write_json(self.layout.settings, {**settings, "own": [name for name in OWN if name in self._chosen]})
         Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})  # a wrong one is named here, not in a log
 
     def _chain(self) -> Service:
@@ -324,7 +325,8 @@ class Stack:
 
 @contextmanager
 def hold(layout: Layout) -> Iterator[None]:
-    """Lock the data folder; raises Conflict if another stack is running in it."""
+    """Lock the data folder; raises Conflict if another stack is running in it, or a restore has not finished."""
+    check_no_draft(layout)
     layout.make()
     with layout.lock.open("a+") as file:
         try:

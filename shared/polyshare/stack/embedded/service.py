@@ -17,17 +17,21 @@ from polyshare.errors import Misconfigured
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.layout import Layout
+from polyshare.stack.restore_draft import check_no_draft
 
 _NAME, _USER = "polyshare.service", "polyshare"
 
 
 @dataclass(frozen=True, slots=True)
 class SystemdService:
-    """A registry that systemd starts."""
+    """A registry that systemd starts. Raises Conflict if a restore into its folder has not finished."""
 
     layout: Layout
     port: int | None = None
     address: SiteAddress | None = None
+
+    def __post_init__(self) -> None:
+        check_no_draft(self.layout)
 
     def unit(self) -> str:
         """The unit file."""
