@@ -19,6 +19,7 @@ from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, Polysha
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
+from polyshare.verify.accepted_logs import with_accepted_log
 from polyshare.verify.freshness import check_freshness, with_freshness
 from polyshare.verify.lineage import proven_name
 from polyshare.verify.report import CheckName
@@ -184,7 +185,8 @@ class CopiedRegistry:
 
 def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
     """Verify a fetched folder with the proof in it. Raises Revoked, Mismatch or Undecided."""
-    return _copy(folder, verify(folder, trust_root, allow_revoked=policy.allow_revoked), policy)
+    report = verify(folder, with_accepted_log(trust_root), allow_revoked=policy.allow_revoked)
+    return _copy(folder, report, policy)
 
 
 def required(trust_root: TrustRoot | None) -> TrustRoot:

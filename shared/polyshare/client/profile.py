@@ -35,6 +35,7 @@ class Profile:
     ledger: Mapping[str, Any] = field(default_factory=dict)  # rpc, chain_id, registry, definitions: kind → address
     renewal: Mapping[str, Any] = field(default_factory=dict, repr=False)  # issuer, client, refresh, expires
     path: Path | None = None  # where the token is kept when it is renewed
+    trust_file: Path | None = None  # the source of `ledger`, if that is not the profile's file
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "url", template(self.url))
@@ -76,8 +77,10 @@ class Profile:
         """The pinned ledger, and who vouches for its blocks, or None. Raises Misconfigured if they are malformed."""
         # Late, because most commands start faster without the ledger's code.
         from polyshare.ledger.record import pinned_trust_root
+        from polyshare.verify.accepted_logs import with_accepted_log
 
-        return pinned_trust_root(self.ledger)
+        pinned = pinned_trust_root(self.ledger)
+        return with_accepted_log(pinned) if pinned else None
 
 
 def template(url: str) -> str:

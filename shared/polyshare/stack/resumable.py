@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from hashlib import sha256
-from pathlib import Path
 
 import msgspec
 
 from polyshare.disk.private_files import write_private
+from polyshare.disk.state_folder import state_folder
 from polyshare.domain import decoding
 from polyshare.operations.recovery.check import CheckTally
 
@@ -23,7 +22,7 @@ def resumable(
     target: str, restart: bool, say: Callable[[str], None]
 ) -> Iterator[tuple[CheckTally, Callable[[], None]]]:
     """The progress of checking `target`, and a function that saves it now and then. It is deleted at a normal end."""
-    folder = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare" / "checks"
+    folder = state_folder() / "checks"
     path = folder / sha256(target.encode()).hexdigest()
     checked, due = CheckTally(), 0.0
     if not restart:

@@ -138,7 +138,10 @@ def _check_log(header: Header, proof: LogProof, pinned: Log) -> str:
     checkpoint, witnesses = check_checkpoint(proof.checkpoint, log, [VerifierKey(key) for key in pinned.witnesses])
     tree.check(header.encoded, proof.index, checkpoint.size, proof.hashes, checkpoint.root)
     if log.since > trusted.since:
-        raise Undecided("the proof is of a log that replaced the one in your trust root: see polyshare trust accept")
+        raise Undecided(
+            "the proof is of a log that replaced the one in your trust root. If its operator confirms a restore from a"
+            " backup, run polyshare trust accept with the same --trust, if any. Offline, get the new trust root"
+        )
     if len(witnesses) < pinned.quorum:
         wanted = f"{pinned.quorum} of the log's {len(pinned.witnesses)} witnesses must have signed its checkpoint"
         raise Undecided(f"{wanted}, but only {len(witnesses)} did")

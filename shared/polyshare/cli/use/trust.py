@@ -11,8 +11,8 @@ import click
 import msgspec
 
 from polyshare.cli.output import Output, echo, fields, following, style, when, with_json
-from polyshare.cli.use.trust_root import pinned, read_trust
-from polyshare.client.profile import profile_path, read_profile
+from polyshare.cli.use.trust_root import pinned, profile_with, read_trust
+from polyshare.client.profile import profile_path, read_profile, template
 from polyshare.client.proofs.memory import CheckpointMemory
 from polyshare.errors import Conflict, Misconfigured
 from polyshare.ledger.record import trust_root, trust_root_document
@@ -43,6 +43,8 @@ def pin(out: Output, source: Path | None) -> None:
     path = profile_path(os.environ)
     saved = read_profile(path)  # only now: asking the registry can renew the token in it
     known = saved.get("ledger") or {}
+    if source is None:
+        _check_same_registry(path, saved, document)
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     write_json(path, {**saved, "ledger": {**{name: known[name] for name in KEPT if name in known}, **document}})
 
@@ -73,16 +75,25 @@ def signer(out: Output, name: str, key: Path) -> None:
 
 @trust.command()
 @click.option("--yes", is_flag=True, help="Don't ask for confirmation.")
+@click.option(
+    "--trust",
+    "trust_file",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="A trust root's file, which is only read.  [default: the profile's]",
+)
 @with_json
-def accept(out: Output, yes: bool) -> None:
+def accept(out: Output, yes: bool, trust_file: Path | None) -> None:
     """Keep using a registry whose ledger was rewritten, such as by a restore from a backup.
 
     Ask its operator first: a restore loses records and revocations, and looks the same as a forgery. You keep trusting
-    the same key and witnesses, and polyshare trust show lists each rewrite that you accepted.
+    the same key and witnesses, and polyshare trust show lists each rewrite that you accepted. Running servers of the
+    same user continue without a restart.
     """
+    from polyshare.client import Client
     from polyshare.client.trust.rewrite import accept_rewrite, find_rewrite
 
-    with out.client() as client:
+    with Client(profile_with(trust_file)) as client:
         rewrite = find_rewrite(client)
     if rewrite is None:
         out.answer({"accepted": False}, lambda: echo("nothing to accept: the ledger has all that you saw before"))
@@ -140,6 +151,18 @@ def diff(out: Output, source: Path | None) -> int:
 
     out.answer({"changed": changed, "trusted": mine, "other": other}, print_text)
     return 1 if changed else 0
+
+
+def _check_same_registry(path: Path, saved: dict[str, Any], offered: dict[str, Any]) -> None:
+    """Raises Conflict if the keys of the registry at POLYSHARE_URL would replace those of the profile's registry."""
+    url, own_url = os.environ.get("POLYSHARE_URL"), saved.get("url")
+    if not url or not own_url or template(url) == template(own_url):
+        return
+    if (saved.get("ledger") or {}).get("registry") != offered["registry"]:
+        raise Conflict(
+            f"{path} is the profile of another registry than POLYSHARE_URL:"
+            " set POLYSHARE_CONFIG to a new file, and run polyshare trust pin"
+        )
 
 
 def _from_registry(out: Output) -> dict[str, Any]:

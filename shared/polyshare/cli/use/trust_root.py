@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import json
 import os
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from polyshare.errors import Misconfigured
-from polyshare.ledger.record import pinned_trust_root, trust_root
+from polyshare.ledger.record import pinned_trust_root, trust_root, trust_root_document
 from polyshare.ports import TrustRoot
+from polyshare.verify.accepted_logs import with_accepted_log
+
+if TYPE_CHECKING:
+    from polyshare.client.profile import Profile
 
 
 def read_trust(path: Path) -> TrustRoot:
@@ -23,7 +28,23 @@ def read_trust(path: Path) -> TrustRoot:
 
 def pinned() -> TrustRoot | None:
     """The trust root in the profile."""
-    return pinned_trust_root(_ledger_of_profile())
+    root = pinned_trust_root(_ledger_of_profile())
+    return with_accepted_log(root) if root else None
+
+
+def chosen(trust: Path | None) -> TrustRoot | None:
+    """The trust root of the option --trust, or else that in the profile."""
+    return with_accepted_log(read_trust(trust)) if trust else pinned()
+
+
+def profile_with(trust: Path | None) -> Profile:
+    """The user's profile, with the trust root of the option --trust."""
+    from polyshare.client.profile import Profile
+
+    profile = Profile.read()
+    if trust is None:
+        return profile
+    return replace(profile, ledger=trust_root_document(read_trust(trust)), trust_file=trust.absolute())
 
 
 def is_first_use() -> bool:

@@ -14,7 +14,7 @@ import msgspec
 from polyshare.api import Disclosure
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
-from polyshare.cli.use.trust_root import is_first_use, pinned, read_trust
+from polyshare.cli.use.trust_root import chosen, is_first_use
 from polyshare.domain import decoding
 from polyshare.domain.listing import FileList, write
 from polyshare.domain.manifest import LIST
@@ -62,7 +62,7 @@ def verify(
 
     Exit code 0: verified; 1: refuted or revoked; 2: something could not be checked.
     """
-    root = read_trust(trust) if trust else pinned()
+    root = chosen(trust)
     client = None if offline else _client(root)
     if client is not None and root is not None and root == client.profile.trust_root():
         root = client.trusted().trust_root()

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from polyshare.api import AssetDocument, SealedMove
 from polyshare.client.connection import Connection
-from polyshare.client.proofs.ledger import proven_state
+from polyshare.client.proofs.ledger import prove, proven_state
 from polyshare.client.proofs.memory import Remembered, Seen
-from polyshare.errors import Mismatch
+from polyshare.errors import Mismatch, NotFound, Unavailable
 from polyshare.ledger.moves import move_address
 from polyshare.ports import TrustRoot
 
@@ -53,5 +55,8 @@ class AliasMemory:
         return move.previous == f"0x{at.hex()}"
 
     def _contradiction(self, problem: str) -> Mismatch:
+        """Raises Rewritten if the whole ledger has lost entries, because that error has a way forward."""
+        with suppress(NotFound, Unavailable):
+            prove(self._connection, f"0x{self._root.registry.hex()}")
         seen = f"you saw move {self._last.size} of {self._reference} on the ledger"
         return Mismatch(f"nothing was fetched: {seen}, but the registry's answer {problem}; see {self._last.path}")

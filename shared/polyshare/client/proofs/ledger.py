@@ -15,6 +15,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import CheckpointMemory, SealedMemory
 from polyshare.client.proofs.successor import follow
+from polyshare.client.proofs.way_forward import way_forward
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
 from polyshare.ledger.moves import move_address
 from polyshare.ledger.proofs.headers import Header
@@ -82,7 +83,10 @@ def prove(connection: Connection, address: str, move: str | None = None) -> api.
     memory = CheckpointMemory(pinned.finality.key)
     proof = request(logged=memory.size)
     if proof.log:
-        memory.extend(proof.log, Header(proof.block.header))
+        try:
+            memory.extend(proof.log, Header(proof.block.header))
+        except Rewritten as error:
+            raise Rewritten(f"{error.message}. {way_forward(connection.profile)}") from error
     return proof
 
 

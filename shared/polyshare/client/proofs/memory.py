@@ -12,6 +12,7 @@ import msgspec
 
 from polyshare.api import LogProof
 from polyshare.disk.private_files import write_private
+from polyshare.disk.state_folder import state_folder
 from polyshare.domain import decoding
 from polyshare.domain.tree import check_growth
 from polyshare.errors import Mismatch
@@ -20,7 +21,6 @@ from polyshare.ledger.proofs.notes import Checkpoint, VerifierKey, check_checkpo
 from polyshare.ports import TrustRoot
 from polyshare.verify.proof import Rewritten
 
-WAY_FORWARD = "If its operator confirms a restore from a backup, run polyshare trust accept"
 _ALIASES = "-aliases"  # in the name of a ledger's folder with a file for each alias
 _ACCEPTED = ".accepted-"  # in the name of a file that was set aside, before the time
 _unsaved: dict[Path, Seen] = {}  # containers may have no writable home: a process then remembers until it ends
@@ -89,6 +89,7 @@ class Remembered:
         kept = self.path.with_name(f"{self.path.name}{_ACCEPTED}{int(time.time())}")
         write_private(kept, msgspec.json.encode(self.seen))
         self.path.unlink(missing_ok=True)
+        _unsaved.pop(self.path, None)
         self.seen = Seen()
 
     def accepted(self) -> list[int]:
@@ -131,7 +132,7 @@ class CheckpointMemory(Remembered):
         log = signing_log(proof.checkpoint, self._key)
         checkpoint, _ = check_checkpoint(proof.checkpoint, log, [])
         if log.since != self._key.since:
-            raise Rewritten(f"the registry REWROTE its ledger, and replaced the log that you trust. {WAY_FORWARD}")
+            raise Rewritten("the registry REWROTE its ledger, and replaced the log that you trust")
         state_root = header.state_root.hex()
         if self.size and state_root != self.seen.state_root:  # an equal state has all records, whatever its blocks
             self._check_later(checkpoint, proof, header)
@@ -142,16 +143,18 @@ class CheckpointMemory(Remembered):
             check_growth(self.size, self.root, checkpoint.size, checkpoint.root, proof.growth)
         except Mismatch as error:
             detail = f"entries that you saw before are missing or changed ({error.message}), see {self.path}"
-            problem = f"the registry REWROTE its ledger, or shows you another one: {detail}"
-            raise Rewritten(f"{problem}. {WAY_FORWARD}") from error
+            raise Rewritten(f"the registry REWROTE its ledger, or shows you another one: {detail}") from error
         block = self.seen.block or header.number + 1  # earlier releases saved only the time, which then decides
         if header.is_before(block, self.seen.time):
             raise Rewritten(f"the registry shows an older state of its ledger than before, see {self.path}")
 
 
-def state_folder() -> Path:
-    """Where the client keeps what it must not forget."""
-    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare"
+def is_memory_saved() -> bool:
+    """Whether this process keeps its memory in files, where another process can set it aside."""
+    if any(path.is_relative_to(_folder()) for path in list(_unsaved)):
+        return False
+    nearest = next(path for path in (_folder(), *_folder().parents) if os.path.exists(path))
+    return nearest.is_dir() and os.access(nearest, os.W_OK)
 
 
 def _folder() -> Path:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import os
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from dataclasses import dataclass, replace
 
+from polyshare.api import TrustRootDocument
+from polyshare.client import Client
 from polyshare.client.profile import profile_path, read_profile, save_profile
 from polyshare.client.proofs.memory import CheckpointMemory, Remembered
-from polyshare.errors import Misconfigured, Mismatch
+from polyshare.errors import Forbidden, Misconfigured, Mismatch, Unauthenticated
 from polyshare.ledger.proofs.notes import VerifierKey
 from polyshare.ports import Log, TrustRoot
+from polyshare.verify.accepted_logs import accept_log
 from polyshare.verify.proof import Rewritten
-
-if TYPE_CHECKING:
-    from polyshare.client import Client
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,12 +29,15 @@ class Rewrite:
 def find_rewrite(client: Client) -> Rewrite | None:
     """None if the ledger is in order. Raises Misconfigured, or Mismatch if the log has another key."""
     pinned = client.profile.trust_root()
-    if pinned is None or not isinstance(pinned.finality, Log):
-        raise Misconfigured("your profile trusts no embedded ledger: see polyshare trust show")
-    trusted = VerifierKey(pinned.finality.key)
-    offered = client.trust_root().log
+    if pinned is None:
+        raise Misconfigured("your profile trusts no ledger: run polyshare trust accept --trust FILE")
+    trusted = _log_of(pinned)
+    offered = _offered(client).log
     if offered is None or trusted.log_since(VerifierKey(offered.key).since).text != offered.key:
-        raise Mismatch("this is not the registry that you trust, as its key is another: see polyshare trust diff")
+        raise Mismatch(
+            "this is not the registry that you trust, as its key is another: check its address."
+            " If its operator confirms a new registry, get the new trust root from the operator"
+        )
     try:
         client.prove(f"0x{pinned.registry.hex()}")
     except Rewritten:
@@ -43,11 +46,39 @@ def find_rewrite(client: Client) -> Rewrite | None:
 
 
 def accept_rewrite(rewrite: Rewrite) -> None:
-    """Pin the registry's log in the profile, with the same witnesses, and set aside what was seen before."""
-    path = profile_path(os.environ)
-    saved = read_profile(path)
-    saved["ledger"]["log"]["key"] = rewrite.log
-    save_profile(path, saved)
-    CheckpointMemory(rewrite.log).set_aside()
+    """Set aside what was seen before, and trust the registry's log, with the same witnesses. Raises OSError.
+
+    The rewrite is reported until the last needed step is done, so an interrupted call can be repeated.
+    """
     for remembered in (Remembered.of_audits(rewrite.pinned), *Remembered.of_all_aliases(rewrite.pinned)):
         remembered.set_aside()
+    CheckpointMemory(rewrite.log).set_aside()
+    trusted, offered = _log_of(rewrite.pinned), VerifierKey(rewrite.log)
+    if offered != trusted:
+        accept_log(trusted, offered)
+        _update_profile(trusted, offered)
+
+
+def _log_of(pinned: TrustRoot) -> VerifierKey:
+    if not isinstance(pinned.finality, Log):
+        raise Misconfigured("you trust no embedded ledger, and only its rewrite can be accepted")
+    return VerifierKey(pinned.finality.key)
+
+
+def _offered(client: Client) -> TrustRootDocument:
+    """The trust root is public, and a restore loses the tokens that were created after the backup."""
+    with suppress(Unauthenticated, Forbidden):
+        return client.trust_root()
+    with Client(replace(client.profile, token="", renewal={})) as anonymous:
+        return anonymous.trust_root()
+
+
+def _update_profile(trusted: VerifierKey, offered: VerifierKey) -> None:
+    """If the profile pins the replaced log, pin the new one, so that copies of the profile have it too."""
+    path = profile_path(os.environ)
+    saved = read_profile(path)
+    log = (saved.get("ledger") or {}).get("log") or {}
+    if log.get("key") == trusted.text:
+        log["key"] = offered.text
+        with suppress(OSError):  # a read-only profile works with the accepted log
+            save_profile(path, saved)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Collection
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -39,14 +39,9 @@ class Follow:
 
     def profile(self) -> Profile:
         """The user's profile, with the trust root of --trust."""
-        from polyshare.cli.use.trust_root import read_trust
-        from polyshare.client.profile import Profile
-        from polyshare.ledger.record import trust_root_document
+        from polyshare.cli.use.trust_root import profile_with
 
-        profile = Profile.read()
-        if self.trust is None:
-            return profile
-        return replace(profile, ledger=trust_root_document(read_trust(self.trust)))
+        return profile_with(self.trust)
 
     def registry(self, max_age: float | None, *, onnx: bool) -> CopiedRegistry:
         from polyshare.client.connection import Connection

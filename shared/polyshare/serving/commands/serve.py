@@ -85,12 +85,11 @@ def serve(
 
 
 def _of_folder(folder: Path, follow: Follow, hardware: RuntimeOptions) -> Callable[[], Model]:
-    from polyshare.cli.use.trust_root import pinned, read_trust
+    from polyshare.cli.use.trust_root import chosen
     from polyshare.serving.model import from_folder
 
     refuse_given(("max_age", "interval", "fall_back", "folder"), "needs a reference: a folder is not followed")
-    trust_root = read_trust(follow.trust) if follow.trust else pinned()
-    model = from_folder(folder, trust_root, follow.policy(None), hardware)
+    model = from_folder(folder, chosen(follow.trust), follow.policy(None), hardware)
     logging.getLogger("polyshare").warning("using %s; a folder follows no alias, and obeys no recall", model.version)
     return lambda: model
 
@@ -99,7 +98,7 @@ def _follow(
     ref: str, max_age: int | None, follow: Follow, hardware: RuntimeOptions, folder: Path | None
 ) -> Callable[[], Model]:
     """Load the first version, and follow the reference in a thread."""
-    from polyshare.client.proofs.memory import state_folder
+    from polyshare.disk.state_folder import state_folder
     from polyshare.serving.copy_store import CopyStore
     from polyshare.serving.follower import Follower
 

@@ -46,7 +46,7 @@ def test_growing_log_is_accepted_and_a_rewritten_one_is_not(log, tmp_path):
         see(log, block(1))
     rewritten = without_headers(tmp_path)
     for number in range(20, 32):
-        with pytest.raises(Mismatch, match=r"REWROTE.*polyshare trust accept"):
+        with pytest.raises(Mismatch, match="REWROTE"):
             see(rewritten, block(number))
     assert CheckpointMemory(log.key.text).size == 9
 
