@@ -88,6 +88,9 @@ test-terraform: .make/terraform/ready  ## the Terraform modules and examples: fo
 test-simulation: setup-dev  ## 10,000 seeded histories of the whole flow over faulty fakes
 	$(BIN)/python -m tests.simulation --histories 10000
 
+test-guarantees: setup-dev  ## 10,000 seeded histories of aliases, recalls and restores, with real followers: 3 hours on 2 cores
+	$(BIN)/python -m tests.guarantees --histories 10000
+
 test-faults: setup-dev  ## 100 rounds of kill -9 of real processes under load
 	$(BIN)/python -m tests.faults --rounds 100
 
@@ -260,5 +263,5 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 
 -include contracts/contracts.mk
 .PHONY: help setup setup-dev demo demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
-  compile-tests test-exhaustive test-translation test-tables test-terraform test-simulation test-faults test-qbft test-witness test-keycloak test-podman \
+  compile-tests test-exhaustive test-translation test-tables test-terraform test-simulation test-guarantees test-faults test-qbft test-witness test-keycloak test-podman \
   test-inboxes test-arm64 test-cluster test-platform test-upgrade test-images

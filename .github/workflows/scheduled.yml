@@ -29,6 +29,7 @@ jobs:
           - test-images TESTS="-k 'not torch and not tensorflow'"
           - test-arm64
           - test-simulation
+          - test-guarantees
           - test-faults
           - test-tables
     steps:

@@ -24,6 +24,7 @@ def vouched_registry(folder: Path, by: str = "log") -> Iterator[tuple[WorldServe
     with serving(folder) as server:
         server.clock.time = time.time()
         log, prove_state = HeaderLog(folder / "log"), server.ledger.prove
+        server.log = log
 
         def prove(address: bytes, since: int = 0, logged: int = 0, move: bytes | None = None) -> LedgerProof:
             proof = prove_state(address)

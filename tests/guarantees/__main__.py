@@ -1,0 +1,35 @@
+"""`python -m tests.guarantees --histories 10000` plays 10,000 seeds on all cores; `--seed S` traces one."""
+
+import argparse
+import multiprocessing
+import os
+import sys
+import time
+
+from tests.guarantees.history import play
+from tests.support.seed import SEED
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="python -m tests.guarantees", description=__doc__)
+    parser.add_argument("--histories", type=int, default=100)
+    parser.add_argument("--first", type=int, default=SEED, help="the first seed; by default TEST_SEED, or 0")
+    parser.add_argument("--seed", type=int, help="replay this history and print its trace")
+    parser.add_argument("--workers", type=int, default=os.cpu_count() or 1)
+    options = parser.parse_args()
+    if options.seed is not None:
+        outcome = play(options.seed)
+        print(*outcome.trace, f"{len(outcome.problems)} problems", sep="\n")
+        return int(bool(outcome.problems))
+    begun, failed = time.monotonic(), 0
+    with multiprocessing.get_context("spawn").Pool(options.workers, maxtasksperchild=100) as pool:
+        for outcome in pool.imap_unordered(play, range(options.first, options.first + options.histories)):
+            if outcome.problems:
+                failed += 1
+                print(f"seed {outcome.seed}:", *outcome.problems, sep="\n  ", flush=True)
+    print(f"{options.histories} histories, {time.monotonic() - begun:.0f} s, {failed} failed")
+    return int(bool(failed))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
