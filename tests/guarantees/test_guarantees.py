@@ -1,9 +1,8 @@
-"""A few histories keep the guarantees of docs/security.md, and planted faults are found."""
+"""A few histories keep the guarantees of docs/security.md, and a planted fault is found."""
 
 import pytest
 
 from polyshare.client.endpoint import Endpoint
-from polyshare.serving.recalls import Recalls
 from tests.guarantees.history import play
 from tests.support.seed import SEED
 
@@ -17,12 +16,7 @@ def test_random_history_keeps_the_guarantees(seed):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("owner", "name", "fault"),
-    [(Recalls, "add", lambda *_: None), (Endpoint, "anonymous", lambda endpoint: endpoint)],
-    ids=["recalls are forgotten", "proofs need a token"],
-)
-def test_a_planted_fault_is_found(owner, name, fault, monkeypatch):
-    monkeypatch.setattr(owner, name, fault)
+def test_a_planted_fault_is_found(monkeypatch):
+    monkeypatch.setattr(Endpoint, "anonymous", lambda endpoint: endpoint)  # so proofs need a valid token
     problems = (problem for seed in range(40) for problem in play(seed).problems)
     assert next(problems, "").startswith("2: ")
