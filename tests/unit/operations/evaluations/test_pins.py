@@ -201,3 +201,13 @@ def test_aliases_and_requirements_of_a_recalled_version_can_be_removed(world, mo
     rebuilt(world)
     listed = world.get("govern", f"/{model.id}/aliases")
     assert (listed.moves[0].removed, [found.alias for found in listed.requirements]) == (True, ["edge"])
+
+
+def test_a_reduced_translation_never_replaces_a_usable_exact_one(world, model, dataset):
+    exact = served(world, model)
+    promote(world, model)
+    reduced = world.post("translate", "/", {"model": model.id, "dtype": "float16", "example": dataset.id}, ADMIN)
+    world.settle()
+    assert evaluate(world, reduced, dataset).reduced_to == "float16"
+    assert promote(world, model, caller=ADMIN).warnings == []
+    assert served(world, model) == exact
