@@ -81,8 +81,7 @@ class Predictor:
         if paths and isinstance(data, str):
             data = self._text_or_path(data)
         report = Totals()
-        call = Call(self._signature, self._conversion(parameters), report, most_rows)
-        self._note_unknown_columns(parameters, report)
+        call = self._call(parameters, report, most_rows)
         taken = named.take(call, data)
         return self._collect(self._batches(taken, call, parameters), report, taken.labels)
 
@@ -92,7 +91,7 @@ class Predictor:
         """Answer a file in memory. The suffix of its name, such as body.csv, says its format."""
         report, given = Totals(), Given.in_memory(name, content)
         if most_rows is not None and max(content.count(b"\n"), content.count(b"\r")) >= most_rows:
-            call = Call(self._signature, self._conversion(parameters), report, most_rows)
+            call = self._call(parameters, report, most_rows)
             for count in itertools.accumulate(self._counts(given, parameters)):
                 call.check_count(count)
         return self._collect(self.stream([given], report, parameters, most_rows=most_rows), report)
@@ -112,10 +111,10 @@ class Predictor:
         `by_token` keeps a pretrained model's outputs for each token, and `originals` the input's own types.
         `most_rows` limits a file that contains one object.
         """
-        self._note_unknown_columns(parameters, report)
+        call = self._call(parameters, report, most_rows)
         files = [file for each in given for file in each.files]
         if len(files) == 1 and not given[0].input:
-            call = Call(self._signature, self._conversion(parameters), report, most_rows, files[0].name)
+            call.file = files[0].name
             if (data := _object_in(files[0], call)) is not None:
                 taken = named.take(call, data)
                 if isinstance(taken.value, ObjectRows):  # a table has the lines and cells that `run` writes
@@ -173,6 +172,14 @@ class Predictor:
             self.takes = "images"
         self._signature = Signature(self.takes, self.inputs, list(self.columns))
 
+    def _call(self, parameters: Mapping[str, str], report: ReadingReport, most_rows: int | None) -> Call:
+        signature = self._signature
+        if self.has_preprocessor and (stated := parameters.get("text")):
+            signature = replace(signature, columns=[stated, *stated.split(",")])  # a name can contain a comma
+        if parameters and self.columns:
+            self._note_unknown_columns(parameters, report)
+        return Call(signature, self._conversion(parameters), report, most_rows)
+
     def _conversion(self, parameters: Mapping[str, str]) -> Conversion:
         if self._pretrained is not None:
             parameters = {name: value for name, value in parameters.items() if name != "text"}
@@ -180,8 +187,6 @@ class Predictor:
 
     def _note_unknown_columns(self, parameters: Mapping[str, str], report: ReadingReport) -> None:
         """A misspelt column would leave its codes in place, and nothing else would say so."""
-        if not parameters or not self.columns:
-            return
         options = Options.of(parameters)
         for name in (*options.numbers, *(column for column, _ in options.missing_by_column())):
             if not self._signature.is_column(name):

@@ -205,6 +205,12 @@ def test_empty_rows_of_texts_are_answered_or_named(opened):
     assert (len(answers), answers.notices[0]) == (2, "left out: 1 empty row in a.txt, line 2")
 
 
+def test_stated_column_counts_like_one_with_a_usual_name(opened):
+    model = opened(models.Text)
+    found = model.predict({"body": "a film", "replies": [{"text": "dull"}]}, {"text": "body"})
+    assert found.records() == model.predict("a film").records()
+
+
 def test_tabs_win_over_the_commas_of_texts(opened):
     model, pair = opened(models.Pair), ("a film?", "fine, 10,10,10 dull.")
     assert model.predict_file("body.tsv", "\t".join(pair).encode()).records() == model.predict([pair]).records()
