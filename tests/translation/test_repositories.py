@@ -49,7 +49,10 @@ def test_texts_in_and_labels_out(tmp_path):
     ran = run(model, [InputPath("", texts)], CPU, cache=CACHE, output=tmp_path / "out.csv")
     rows = [(row["line"], row["label"]) for row in csv.DictReader((tmp_path / "out.csv").read_text().splitlines())]
     assert rows == [("1", "POSITIVE"), ("3", "NEGATIVE"), ("4", "POSITIVE")]
-    assert ran.notices == ["warning: texts.txt, line 4 has 402 tokens, and is cut to the model's 300"]
+    assert ran.notices == [
+        "left out: 1 empty row in texts.txt, line 2",
+        "warning: texts.txt, line 4 has 402 tokens, and is cut to the model's 300",
+    ]
 
     np.savez(tmp_path / "x.npz", input_ids=[[7, 7]], attention_mask=[[1, 1]])
     assert run(model, [InputPath("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]

@@ -84,7 +84,7 @@ def columns(table: Table, stated: str | None, task: str, report: ReadingReport) 
     if stated:
         return _stated_columns(table, stated, counts)
     sizes = _text_sizes(table)
-    names = _usual_columns(table, counts) or _only_texts(table, sizes, task)
+    names = _usual_columns(table, sizes, counts) or _only_texts(table, sizes, task)
     others = [name for name in sizes if name not in names]
     if task == "score" and len(names) == 1:
         _check_single_texts(table, names[0], others, report)
@@ -95,10 +95,16 @@ def columns(table: Table, stated: str | None, task: str, report: ReadingReport) 
     return names
 
 
-def _usual_columns(table: Table, counts: tuple[int, ...]) -> list[str]:
-    """The first pair of columns, or else single column, that has a usual name."""
+def _usual_columns(table: Table, sizes: dict[str, float], counts: tuple[int, ...]) -> list[str]:
+    """The first pair of columns, or else single column, that has a usual name.
+
+    Beside a column of sentences, a column such as `review` can number the rows. Only `text` never does.
+    """
+    has_sentences = any(size > _SHORT_TEXT for size in sizes.values())
     for usual in (*_PAIRS, *zip(_NAMES)):
         names = [name for name in map(table.find, usual) if name is not None]
+        if has_sentences and len(usual) == 1 and usual != ("text",):
+            names = [name for name in names if name in sizes]
         if len(names) == len(usual) and len(names) in counts:
             return names
     return []
