@@ -45,6 +45,7 @@ class Reader:
     labelled: bool = False  # whether a further last column is the target
     texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
     targets: Sequence[str] = ()  # instead of `target`, if the model has several
+    needs_values: bool = False  # whether the model refuses a row of only missing values
 
     @classmethod
     def of(
@@ -61,7 +62,9 @@ class Reader:
         had_header = reading.get("header", not is_numbered)
         columns, texts = reading.get("columns", []), signature.get("texts") or {}
         reader = cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
-        return replace(reader, targets=signature.get("targets") or ())
+        unfilled = [each for each in features if encoding.kind_of(each) == "numbers" and "missing" not in each]
+        needs_values = bool(signature.get("refuses_nan") and (unfilled or not features))
+        return replace(reader, targets=signature.get("targets") or (), needs_values=needs_values)
 
     @cached_property
     def conversion(self) -> Conversion:
@@ -103,6 +106,7 @@ class Reader:
                 bare=not self.had_header,
                 texts=takes_one_text,
                 every_row=not self.labelled,
+                needs_values=self.needs_values,
             )
         takes_numbers = all(one["dtype"] != "string" for one in self.inputs)
         return Expected(
@@ -111,6 +115,7 @@ class Reader:
             numbers=takes_numbers,
             texts=takes_one_text,
             every_row=not self.labelled,
+            needs_values=self.needs_values,
         )
 
     def _json(self, source: Source) -> dict[str, np.ndarray] | None:

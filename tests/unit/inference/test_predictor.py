@@ -85,6 +85,14 @@ def test_files_get_the_released_answers(late, name, content, tmp_path):
     assert_as_released(late.predict(tmp_path))
 
 
+def test_excels_empty_end_is_left_out_if_the_model_needs_values(late):
+    answers = late.predict_file("a.csv", (text(ROWS) + ",,,,\n,,,,\n").encode())
+    assert_as_released(answers)
+    assert answers.notices == ["left out: 2 empty rows in a.csv, line 7, 8"]
+    with pytest.raises(Refused, match="line 4, column 'weight' has no value"):
+        late.predict_file("a.csv", (text(ROWS[:2]) + ",,,,\n" + text(ROWS[2:], None)).encode())
+
+
 def test_text_is_never_opened_as_a_path(late, tmp_path):
     (path := tmp_path / "a.csv").write_text(text(ROWS))
     with pytest.raises(Refused, match="1 column"):

@@ -29,7 +29,7 @@ def times_of(
         return _hours_of(table, name, options) / times.HOURS
     days = moments_of(table, name, first, options, report)
     uses_hours = any(one["time"] == "hour" for one in features)
-    if uses_hours and not np.any(days % 1 > 0):
+    if uses_hours and not np.isnan(days).all() and not np.any(days % 1 > 0):
         report.notice(f"the model uses the time of day, and all dates in column {name!r} of {table.file} mean midnight")
     return days
 

@@ -90,6 +90,8 @@ def tables(
     everything = (part.table for part in reader.parts(LeftOut())) if above else [last.table]
     found = footer.find(last.table, np.flatnonzero(last.is_filled), above, head or last.table, everything)
     last = _without_footer(last, found, left_out)
+    if top.needs_values:
+        last = _without_empty_end(last, left_out)
     left_out.tell(file, int(last.table.lines[-1]), report, every_row=top.every_row)
     if empty_rows := empty_rows + last.table.lines[~last.is_filled].tolist():
         report.notice(f"{counted(len(empty_rows), 'row')} of only missing values in {file}, line {listed(empty_rows)}")
@@ -192,6 +194,15 @@ def _joined(parts: Sequence[_Part]) -> _Part:
     columns = {name: pa.chunked_array(found) for name, found in chunks.items()}
     lines = np.concatenate([part.table.lines for part in parts])
     return _Part(replace(first, columns=columns, lines=lines), np.concatenate([part.is_filled for part in parts]))
+
+
+def _without_empty_end(part: _Part, left_out: LeftOut) -> _Part:
+    """The part without the empty rows below its last filled one. That shifts no answer."""
+    if not part.is_filled.any():
+        return part
+    end = int(np.flatnonzero(part.is_filled)[-1]) + 1
+    left_out.add("empty row", part.table.lines[end:].tolist())
+    return _Part(part.table.head(end), part.is_filled[:end])
 
 
 def _without_footer(part: _Part, found: Sequence[footer.FooterRow], left_out: LeftOut) -> _Part:

@@ -46,6 +46,7 @@ class Expected:
     numbers: bool = False  # the data have no texts
     texts: bool = False  # in doubt, there is one column
     every_row: bool = False  # a model answers the file, so a row of only missing values is a row too
+    needs_values: bool = False  # the model refuses such a row, so those at the end are no rows, as Excel saves them
 
 
 @dataclass(frozen=True)
@@ -56,6 +57,7 @@ class Top:
     width: int
     line: int  # from which on the lines are rows of data
     every_row: bool  # as in Expected
+    needs_values: bool = False
 
     @property
     def has_blank_rows(self) -> bool:
@@ -137,7 +139,7 @@ def _of_sample(
         starts += [line for line, cells in head if len(cells) == width and _is_empty_row(cells)]
     if not starts:
         raise Unreadable(f"{file} has a header and no rows")
-    return Top(names, width, min(starts), expected.every_row)
+    return Top(names, width, min(starts), expected.every_row, expected.needs_values)
 
 
 def _is_empty_row(cells: list[str]) -> bool:

@@ -25,7 +25,6 @@ from polyshare.operations import journal
 from polyshare.operations.access import current_aliases, hold_source, note
 from polyshare.operations.documents import REQUIREMENT
 from polyshare.operations.evaluations.grants import find_evaluable
-from polyshare.operations.evaluations.parameters import check_parameters
 
 REQUIRED = "requirement"  # a change in the journal
 _later = requirements.alias()
@@ -40,7 +39,6 @@ def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asse
         raise Invalid("a requirement needs a bound, such as --where 'f1>=0.9', or a metric for --no-worse")
     for metric in body.no_worse:
         check_metric(metric)
-    check_parameters(body.parameters)
     dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now(), model.organisation)
     if dataset.kind != Kind.DATASET:
         raise Invalid(f"{body.dataset} is {dataset.kind.with_article}, not a dataset")

@@ -20,6 +20,7 @@ from polyshare.operations import journal
 from polyshare.operations.access import current_aliases, find, find_to_govern, note, organisation_of
 from polyshare.operations.documents import MOVE
 from polyshare.operations.evaluations import admission, pins, requirements
+from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.governance.govern import check_registered, governed, locked
 from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.rule import readable
@@ -69,6 +70,7 @@ def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Alia
         model = _administered(connection, caller, reference, now)
         holders = _holders(connection, model, body.alias)
         served = [pins.served_translation(connection, holder, now) for holder in holders]
+        check_parameters(body.parameters)
         requirements.require(connection, ports, caller, model, body)
         for holder, translation in zip(holders, served, strict=True):
             pins.pin_translation(connection, ports, holder, translation)
