@@ -6,6 +6,7 @@ import sqlite3
 from contextlib import closing
 from dataclasses import dataclass, field
 
+from polyshare.catalogue.tables import jobs
 from polyshare.errors import NotFound
 from polyshare.operations.reading.status import status
 from tests.support import scored_models
@@ -65,7 +66,8 @@ class Registry:
 
     def outputs(self, action, parameters, inputs):
         """The fake runner's result of a translation: good or bad, as the history has chosen."""
-        planned = self.facts.translations.get(self.world.runner._running[0])
+        job, _ = self.world.runner._running
+        planned = self.facts.translations.get(self.world.row(jobs, job).asset)
         return FILES[planned is None or planned.is_good]
 
     def run_jobs(self):
@@ -85,7 +87,8 @@ class Registry:
             return None
         holder = self.status(self.facts.holder)
         translation = holder and holder.translation and self.status(holder.translation)
-        return translation.id if translation and translation.state == "translated" else None
+        is_finished = translation and translation.state == "translated"
+        return translation.id if is_finished and translation.id not in self.facts.erased else None
 
     def back_up(self):
         self.run_jobs()
