@@ -9,6 +9,8 @@ import time
 from tests.guarantees.history import play
 from tests.support.seed import SEED
 
+REPORT_EVERY = 50  # histories; `--first` resumes an interrupted run
+
 
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.guarantees", description=__doc__)
@@ -22,12 +24,15 @@ def main():
         print(*outcome.trace, f"{len(outcome.problems)} problems", sep="\n")
         return int(bool(outcome.problems))
     begun, failed = time.monotonic(), 0
-    with multiprocessing.get_context("spawn").Pool(options.workers, maxtasksperchild=100) as pool:
-        for outcome in pool.imap_unordered(play, range(options.first, options.first + options.histories)):
+    seeds = range(options.first, options.first + options.histories)
+    with multiprocessing.get_context("spawn").Pool(options.workers, maxtasksperchild=500) as pool:
+        for played, outcome in enumerate(pool.imap(play, seeds), start=1):
             if outcome.problems:
                 failed += 1
                 print(f"seed {outcome.seed}:", *outcome.problems, sep="\n  ", flush=True)
-    print(f"{options.histories} histories, {time.monotonic() - begun:.0f} s, {failed} failed")
+            if played % REPORT_EVERY == 0 or played == len(seeds):
+                seconds = time.monotonic() - begun
+                print(f"seeds {seeds.start} to {outcome.seed}: {seconds:.0f} s, {failed} failed", flush=True)
     return int(bool(failed))
 
 
