@@ -33,7 +33,7 @@ from polyshare.operations.reading.status import status
 from polyshare.operations.recovery import rebuild
 from polyshare.operations.registration.anchor import anchor
 from polyshare.operations.registration.register import freeze
-from polyshare.operations.rule import readable
+from polyshare.operations.rule import READABLE, caller_values
 from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import collect
 from polyshare.operations.uploads.parts import Wanted, sign_parts
@@ -399,7 +399,8 @@ def test_listing_is_sorted_by_time_for_every_caller(world: World) -> None:
     assert names(listing(world.ports, CAROL)) == ["n6", "n5", "n3", "n0"]
     world.post("register_dataset", "/", {"files": Files({"a": b"x"}).listed(), "name": "begun"})
     for caller in EVERYBODY:
-        may = sa.select(assets.c.name).where(readable(caller, world.clock.now()), assets.c.name != "begun")
+        may = sa.select(assets.c.name).where(READABLE, assets.c.name != "begun")
+        may = may.params(caller_values(caller, world.clock.now()))
         expected = [row.name for row in world.rows(may.order_by(assets.c.created.desc()))]
         assert names(listing(world.ports, caller)) == expected
     assert names(listing(world.ports, CAROL, q="N5")) == ["n5"]

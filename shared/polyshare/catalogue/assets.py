@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.lists import in_list
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain import decoding
 from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility, reference_of
@@ -183,19 +184,17 @@ def find_asset(connection: sa.Connection, query: sa.Select[Any], values: Mapping
     return None if row is None else read_asset(row)
 
 
-def find_assets(connection: sa.Connection, query: sa.Select[Any]) -> list[Asset]:
+def find_assets(connection: sa.Connection, query: sa.Select[Any], values: Mapping[str, Any] = {}) -> list[Asset]:
     """All assets in a query's result."""
-    return [read_asset(row) for row in connection.execute(query)]
+    return [read_asset(row) for row in connection.execute(query, values)]
 
 
 def move_asset(
     connection: sa.Connection, asset: str, to: State, *, only_from: State | None = None, **values: Any
 ) -> bool:
     """Change an asset's state and these columns. Returns False, without a change, if `_BEFORE` does not allow it."""
-    mine = assets.update().where(assets.c.id == asset, assets.c.state.in_(_BEFORE[to]))
-    if only_from is not None:
-        mine = mine.where(assets.c.state == only_from)
-    return bool(connection.execute(mine.values(state=to, **values)).rowcount)
+    before = [state for state in _BEFORE[to] if only_from in (None, state)]
+    return bool(connection.execute(_MOVE, {"asset": asset, "before": before, "state": to, **values}).rowcount)
 
 
 def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -> None:
@@ -205,3 +204,4 @@ def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -
 
 
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("asset"))
+_MOVE = assets.update().where(assets.c.id == sa.bindparam("asset"), in_list(assets.c.state, "before"))

@@ -8,8 +8,14 @@ from polyshare.api import Attestation
 from polyshare.catalogue.tables import attestations
 from polyshare.domain import decoding
 
+_STATEMENTS = (
+    sa.select(attestations.c.statement)
+    .where(attestations.c.asset == sa.bindparam("asset"))
+    .order_by(attestations.c.row)
+)
+
 
 def attestations_of(connection: sa.Connection, asset: str) -> list[Attestation]:
     """All statements about an asset, oldest first."""
-    mine = sa.select(attestations.c.statement).where(attestations.c.asset == asset).order_by(attestations.c.row)
-    return [decoding.convert(statement, Attestation) for statement in connection.scalars(mine)]
+    statements = connection.scalars(_STATEMENTS, {"asset": asset})
+    return [decoding.convert(statement, Attestation) for statement in statements]

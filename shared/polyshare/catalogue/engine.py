@@ -37,6 +37,7 @@ def _sqlite(url: sa.URL) -> sa.Engine:
         hide_parameters=True,  # they contain salts and metadata, and errors are logged
         json_serializer=_json,
         json_deserializer=decoding.decoder(Any).decode,
+        paramstyle="named",  # so that a parameter is converted once, however often a statement uses it
         poolclass=sa.pool.StaticPool if memory else sa.pool.QueuePool,
         **sizes,
     )
@@ -47,7 +48,7 @@ def _sqlite(url: sa.URL) -> sa.Engine:
 
 
 class _ReusablePlans(SQLiteCompiler):
-    """Writes `LIMIT +?`. With a bare `LIMIT ?`, newer versions of SQLite plan our long statements for each run."""
+    """Writes `LIMIT +:n`. With a bare parameter, newer versions of SQLite plan our long statements for each run."""
 
     def limit_clause(self, select: sa.Select[Any], **options: Any) -> str:
         clause: str = super().limit_clause(select, **options)  # type: ignore[no-untyped-call]

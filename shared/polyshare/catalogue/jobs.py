@@ -8,12 +8,12 @@ A new attempt starts at queued again.
 from __future__ import annotations
 
 import enum
-from collections.abc import Mapping
 from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.lists import one_of
 from polyshare.catalogue.tables import jobs
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action
@@ -30,6 +30,9 @@ class JobState(enum.StrEnum):
 
 STARTED = (JobState.QUEUED, JobState.RUNNING, JobState.PUBLISHING)
 UNFINISHED = (JobState.WAITING, *STARTED)
+_BY_ID = sa.select(jobs).where(jobs.c.id == sa.bindparam("job"))
+_BY_ASSET = sa.select(jobs).where(jobs.c.asset == sa.bindparam("asset"))
+_MOVE = jobs.update().where(jobs.c.id == sa.bindparam("job"), one_of(jobs.c.state, UNFINISHED))
 
 
 class IngestFiles(msgspec.Struct, frozen=True):
@@ -73,12 +76,17 @@ def read_job(row: sa.Row[Any]) -> JobRow:
 
 def get_job(connection: sa.Connection, job: str) -> JobRow:
     """A job that is known to exist."""
-    return read_job(connection.execute(sa.select(jobs).where(jobs.c.id == job)).one())
+    return read_job(connection.execute(_BY_ID, {"job": job}).one())
 
 
-def find_job(connection: sa.Connection, query: sa.Select[Any], values: Mapping[str, Any] = {}) -> JobRow | None:
-    """The first job in a query's result."""
-    row = connection.execute(query, values).first()
+def find_job(connection: sa.Connection, job: str) -> JobRow | None:
+    row = connection.execute(_BY_ID, {"job": job}).first()
+    return None if row is None else read_job(row)
+
+
+def job_of(connection: sa.Connection, asset: str) -> JobRow | None:
+    """The job that makes or ingests an asset."""
+    row = connection.execute(_BY_ASSET, {"asset": asset}).first()
     return None if row is None else read_job(row)
 
 
@@ -99,5 +107,4 @@ def add_job(
 
 def move_job(connection: sa.Connection, job: str, to: JobState, **values: Any) -> bool:
     """Change a job's state and these columns. Returns False, without a change, if the job has ended."""
-    unfinished = jobs.update().where(jobs.c.id == job, jobs.c.state.in_(UNFINISHED))
-    return bool(connection.execute(unfinished.values(state=to, **values)).rowcount)
+    return bool(connection.execute(_MOVE, {"job": job, "state": to, **values}).rowcount)

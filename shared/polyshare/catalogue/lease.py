@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from polyshare.context import Ports
 
 
-# Built once: SQLAlchemy takes as long to build a statement as to run it.
 _NAMED = leases.c.name == sa.bindparam("lease")
 _OURS = _NAMED, leases.c.fence == sa.bindparam("ours")
 _EXPIRES = sa.select(leases.c.expires).where(_NAMED)

@@ -10,6 +10,8 @@ from polyshare.catalogue.assets import Asset, find_asset
 from polyshare.catalogue.tables import assets, jobs
 
 _ASSET = sa.select(assets).where(assets.c.id == sa.bindparam("asset")).with_for_update()
+_ITS_ASSET = sa.select(jobs.c.asset).where(jobs.c.id == sa.bindparam("job")).scalar_subquery()
+_ASSET_OF_JOB = sa.select(assets).where(assets.c.id == _ITS_ASSET).with_for_update()
 
 
 def lock(connection: sa.Connection, name: str) -> None:
@@ -35,5 +37,4 @@ def lock_asset(connection: sa.Connection, asset: str) -> Asset | None:
 
 def lock_job(connection: sa.Connection, job: str) -> Asset | None:
     """Lock and return the asset of a job. The job's own row is never locked, which prevents deadlocks."""
-    its_asset = sa.select(jobs.c.asset).where(jobs.c.id == job).scalar_subquery()
-    return find_asset(connection, sa.select(assets).where(assets.c.id == its_asset).with_for_update())
+    return find_asset(connection, _ASSET_OF_JOB, {"job": job})

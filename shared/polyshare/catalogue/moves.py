@@ -2,28 +2,46 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
 from typing import Any
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.lists import in_list
 from polyshare.catalogue.tables import aliases, writes
 
 Move = sa.Row[Any]
 
-_WITH_STATE = sa.select(aliases, writes.c.state).outerjoin(writes, writes.c.asset == aliases.c.id)
+_SAME = "organisation", "name", "alias"  # the columns that identify an alias
+_later = aliases.alias()
+_HAS_MOVED = sa.exists().where(*(_later.c[name] == aliases.c[name] for name in _SAME), _later.c.at > aliases.c.at)
+CURRENT_MOVES = sa.select(aliases).where(~aliases.c.removed, ~_HAS_MOVED)
+_CURRENT_OF_ASSETS = CURRENT_MOVES.where(in_list(aliases.c.asset, "assets"))
+_NEWEST = (
+    sa.select(aliases, writes.c.state)
+    .outerjoin(writes, writes.c.asset == aliases.c.id)
+    .where(*(aliases.c[name] == sa.bindparam(name) for name in _SAME))
+    .order_by(aliases.c.at.desc())
+    .limit(1)
+)
+_END_OF_CHAIN = _NEWEST.where(writes.c.state != "rejected")
+
+
+def current_aliases(connection: sa.Connection, ids: Collection[str]) -> Sequence[Move]:
+    """The moves by which aliases point to these assets now."""
+    return connection.execute(_CURRENT_OF_ASSETS, {"assets": ids}).all()
 
 
 def newest_move(connection: sa.Connection, asset: Asset, alias: str) -> Move | None:
     """The newest move of an alias of the asset's name, with the `state` of its write."""
-    return connection.execute(_newest(asset, alias)).first()
+    return connection.execute(_NEWEST, _named(asset, alias)).first()
 
 
 def end_of_chain(connection: sa.Connection, asset: Asset, alias: str) -> Move | None:
     """The move that the next one supersedes: the newest that has a record, unless the ledger rejected that."""
-    return connection.execute(_newest(asset, alias).where(writes.c.state != "rejected")).first()
+    return connection.execute(_END_OF_CHAIN, _named(asset, alias)).first()
 
 
-def _newest(asset: Asset, alias: str) -> sa.Select[Any]:
-    mine = aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, aliases.c.alias == alias
-    return _WITH_STATE.where(*mine).order_by(aliases.c.at.desc()).limit(1)
+def _named(asset: Asset, alias: str) -> dict[str, str | None]:
+    return {"organisation": asset.organisation, "name": asset.name, "alias": alias}

@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from polyshare.context import Ports
 
 
-# Built once: SQLAlchemy takes as long to build a statement as to run it.
 _IS_DUE = sa.select(outbox.c.row).where(outbox.c.due <= sa.bindparam("now")).limit(1)
 _DUE = (
     sa.select(outbox)

@@ -123,6 +123,10 @@ class Caller:
     def role(self, organisation: str) -> Role | None:
         return self.organisations.get(organisation)
 
+    def organisations_as(self, role: Role) -> list[str]:
+        """The organisations in which the caller has at least this role."""
+        return [name for name, actual in self.organisations.items() if actual >= role]
+
 
 ANONYMOUS = Caller("")
 

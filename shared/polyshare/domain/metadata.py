@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Any
 
 import rfc8785
@@ -105,7 +105,7 @@ class Field:
         return keccak256(keccak256(_abi_encode(self.salt, self.name.encode(), rfc8785.dumps(self.value))))
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Metadata:
     """Fields with their salts, sorted by keccak256(name), and random leaves as padding."""
 
@@ -162,7 +162,7 @@ class Metadata:
     @property
     def root(self) -> bytes:
         """The 32-byte Merkle root, which is on the ledger."""
-        return self._levels()[-1][0]
+        return self._levels[-1][0]
 
     def prove(self, name: str) -> tuple[Field, list[bytes]]:
         """A field and its Merkle proof. Raises Invalid if the field does not exist."""
@@ -171,11 +171,12 @@ class Metadata:
             raise Invalid(f"the metadata has no field {name!r}")
         wanted = self.fields[index]
         proof = []
-        for level in self._levels()[:-1]:
+        for level in self._levels[:-1]:
             proof.append(level[index ^ 1])
             index //= 2
         return wanted, proof
 
+    @cached_property
     def _levels(self) -> list[list[bytes]]:
         levels = [[f.leaf for f in self.fields] + list(self.padding)]
         while len(levels[-1]) > 1:

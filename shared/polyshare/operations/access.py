@@ -5,24 +5,28 @@ Without read access, an asset appears not to exist: both cases raise the same No
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
+from functools import cache
 from typing import Any, TypeAlias
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, find_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
+from polyshare.catalogue.lists import in_list, one_of
 from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
-from polyshare.operations.evaluation_rule import governs_with_evaluations, reads_evaluation
+from polyshare.operations.evaluation_rule import (
+    GOVERNABLE_WITH_EVALUATIONS,
+    READABLE_EVALUATION,
+)
 from polyshare.operations.rule import (
-    BY_READER,
-    granted_to,
+    READABLE,
+    caller_values,
+    is_valid,
     models_of,
-    readable,
-    reader,
     standing,
 )
 
@@ -37,7 +41,6 @@ def has_address(address: str | sa.BindParameter[str]) -> sa.ColumnElement[bool]:
     return assets.c.id == sa.func.coalesce(*(query.limit(1).scalar_subquery() for query in found))
 
 
-# Built once: SQLAlchemy takes as long to build a statement as to run it, and most requests start with one of these.
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("named_id"))
 _BY_ADDRESS = sa.select(assets).where(has_address(sa.bindparam("named_address")))
 _BY_NAME = sa.select(assets).where(
@@ -45,7 +48,7 @@ _BY_NAME = sa.select(assets).where(
 )
 _BY_VERSION = _BY_NAME.where(assets.c.version == sa.bindparam("named_version"))
 _NEWEST = _BY_NAME.order_by(assets.c.version.desc().nulls_last(), assets.c.created.desc()).limit(1)
-_NEWEST_USABLE = _NEWEST.where(assets.c.state.in_(COMPLETE), assets.c.revoked.is_(None), assets.c.erased.is_(None))
+_NEWEST_USABLE = _NEWEST.where(one_of(assets.c.state, COMPLETE), assets.c.revoked.is_(None), assets.c.erased.is_(None))
 _UNFINISHED = (
     _BY_NAME.where(assets.c.state.not_in((*COMPLETE, State.FAILED))).order_by(assets.c.created.desc()).limit(1)
 )
@@ -62,36 +65,38 @@ _MOVE = (
 )
 _BY_ALIAS = sa.select(assets).join(_MOVE, _MOVE.c.asset == assets.c.id).where(~_MOVE.c.removed)
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
-_FOR_READER = {
-    named: named.where(BY_READER) for named in (_BY_ID, _BY_ADDRESS, _BY_VERSION, _BY_ALIAS, _NEWEST_USABLE, _NEWEST)
-}
+_READABLE_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), READABLE)
+_FIRST_PARTNER = sa.select(sa.func.min(grants.c.organisation)).where(
+    in_list(grants.c.asset, "shared"), in_list(grants.c.organisation, "partners"), is_valid(grants)
+)
 
 
 def find(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
     """The referenced asset in its standing, if the caller has read access. Raises NotFound or Invalid."""
-    statements, values = _named(reference)
-    for statement in statements:
-        if found := find_asset(connection, _FOR_READER[statement], values | reader(caller, now)):
-            return standing(connection, caller, [found])[0]
-    is_named = "named_name" in values  # an evaluation has no name
-    if not is_named and (found := find_where(connection, reference, reads_evaluation(caller, now))):
+    if found := find_where(connection, caller, reference, now, READABLE):
+        return standing(connection, caller, [found])[0]
+    if found := find_where(connection, caller, reference, now, READABLE_EVALUATION):
         return found
     raise _not_found(reference)
 
 
-def find_where(connection: sa.Connection, reference: str, condition: sa.ColumnElement[bool]) -> Asset | None:
-    """The referenced asset among those that meet a condition, which replaces the rule of read access."""
+def find_where(
+    connection: sa.Connection, caller: Caller, reference: str, now: float, rule: sa.ColumnElement[bool]
+) -> Asset | None:
+    """The referenced asset as it is stored, if it meets a rule: a constant of `rule` or `evaluation_rule`."""
     statements, values = _named(reference)
-    found = (find_asset(connection, statement.where(condition), values) for statement in statements)
-    return next(filter(None, found), None)
+    for statement in statements:
+        if found := find_asset(connection, _meeting(statement, rule), values | caller_values(caller, now)):
+            return found
+    return None
 
 
 def find_at_address(
     connection: sa.Connection, caller: Caller, address: str, kinds: Collection[Kind], now: float
 ) -> Asset | None:
     """The asset of one of these kinds whose contract has this address, if the caller has read access."""
-    wanted = has_address(address.lower()), assets.c.kind.in_(kinds), readable(caller, now)
-    return find_asset(connection, sa.select(assets).where(*wanted))
+    wanted = has_address(address.lower()), assets.c.kind.in_(kinds), READABLE
+    return find_asset(connection, sa.select(assets).where(*wanted), caller_values(caller, now))
 
 
 def find_content(
@@ -126,14 +131,17 @@ def find_to_govern(
     statements, values = _named(reference)
     if unfinished and statements is _PLAIN:
         statements = (_UNFINISHED, *_PLAIN)
-    governs = governs_with_evaluations(caller, now)
     for statement in statements:
-        query = statement.add_columns(governs.label("governs")).where(governs | BY_READER)
-        if row := connection.execute(query, values | reader(caller, now)).first():
+        if row := connection.execute(_to_govern(statement), values | caller_values(caller, now)).first():
             if not row.governs:
                 raise Forbidden(f"only its registrant or an admin of {row.organisation} may do this to {reference}")
             return read_asset(row)
     raise _not_found(reference)
+
+
+def readable_among(connection: sa.Connection, caller: Caller, ids: Collection[str], now: float) -> set[str]:
+    """The ids of those assets that the caller can read."""
+    return set(connection.scalars(_READABLE_AMONG, {"ids": ids, **caller_values(caller, now)}))
 
 
 def hold_source(connection: sa.Connection, source: str) -> None:
@@ -148,14 +156,6 @@ def hold_source(connection: sa.Connection, source: str) -> None:
             raise Erased(f"{source} was erased in the meantime: use another version")
 
 
-def current_aliases(connection: sa.Connection, ids: sa.Select[Any] | Sequence[str]) -> Sequence[sa.Row[Any]]:
-    """The rows of the aliases that point to these assets now."""
-    later = aliases.alias()
-    same = (later.c[name] == aliases.c[name] for name in ("organisation", "name", "alias"))
-    is_current = ~aliases.c.removed & ~sa.exists().where(*same, later.c.at > aliases.c.at)
-    return connection.execute(sa.select(aliases).where(aliases.c.asset.in_(ids), is_current)).all()
-
-
 def requester(job: JobRow, asset: Asset) -> Caller:
     """The caller who registered a job, from the catalogue. A job has their read access."""
     return Caller(asset.owner, dict.fromkeys(job.organisations or [asset.organisation], Role.PUBLISHER))
@@ -166,9 +166,8 @@ def partner_of(
 ) -> str | None:
     """An organisation in which the caller has the role, and with which the asset or its model is shared."""
     shared = [one.id for one in (asset, *models_of(connection, [asset]).values())]
-    member = [name for name, actual in caller.organisations.items() if actual >= role]
-    first = sa.select(sa.func.min(grants.c.organisation)).where(grants.c.asset.in_(shared), granted_to(member, now))
-    return connection.execute(first).scalar()
+    values = {"shared": shared, "partners": caller.organisations_as(role), **caller_values(caller, now)}
+    return connection.execute(_FIRST_PARTNER, values).scalar()
 
 
 def organisation_of(caller: Caller, organisation: str | None, *, role: Role = Role.PUBLISHER) -> str:
@@ -177,7 +176,7 @@ def organisation_of(caller: Caller, organisation: str | None, *, role: Role = Ro
     Raises Invalid if there is no such default, Forbidden if the caller lacks the role in the organisation.
     """
     if organisation is None:
-        choices = [name for name, actual in caller.organisations.items() if actual >= role]
+        choices = caller.organisations_as(role)
         if len(choices) != 1:
             raise Invalid(
                 f"you are {role.name.lower()} in {len(choices)} organisations: name one with organisation"
@@ -203,22 +202,32 @@ def note(
     detail: Mapping[str, Any] | None = None,
 ) -> None:
     """Write to the audit log of the asset's organisation."""
-    connection.execute(
-        audit.insert().values(
-            at=now,
-            organisation=organisation or (asset.organisation if asset is not None else ""),
-            subject=caller.subject or "anonymous",
-            action=action,
-            asset=asset.id if asset is not None else None,
-            detail=dict(detail) if detail else None,
-        )
-    )
+    entry = {
+        "at": now,
+        "organisation": organisation or (asset.organisation if asset is not None else ""),
+        "subject": caller.subject or "anonymous",
+        "action": action,
+        "asset": asset.id if asset is not None else None,
+        "detail": dict(detail) if detail else None,
+    }
+    connection.execute(audit.insert(), entry)
 
 
 def note_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float, **detail: Any) -> None:
     """Write a read to the audit log, with the organisation through which the caller has access."""
     through = asset.organisation if caller.role(asset.organisation) else partner_of(connection, caller, asset, now)
     note(connection, caller, "read", asset, now, detail={**detail, "organisation": through})
+
+
+@cache
+def _meeting(statement: sa.Select[Any], condition: sa.ColumnElement[bool]) -> sa.Select[Any]:
+    return statement.where(condition)
+
+
+@cache
+def _to_govern(statement: sa.Select[Any]) -> sa.Select[Any]:
+    governs = GOVERNABLE_WITH_EVALUATIONS
+    return statement.add_columns(governs.label("governs")).where(governs | READABLE)
 
 
 def _not_found(reference: str) -> NotFound:

@@ -2,6 +2,8 @@
 
 A translation is another form of its model. It has the model's readers (see `Access`), and is revoked and erased with
 it. All of that is derived when it is read, so no crash or race can leave a translation behind.
+
+The conditions name the caller by bound parameters. Run a statement that has one of them with `caller_values`.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ import sqlalchemy as sa
 from msgspec.structs import replace
 
 from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, read_asset
+from polyshare.catalogue.lists import in_list, one_of
 from polyshare.catalogue.tables import assets, grants, parents
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility
 
@@ -22,6 +25,9 @@ models, _links = assets.alias("models"), parents.alias("links")
 _IS_TRANSLATION = assets.c.kind == Kind.TRANSLATION
 _IS_EVALUATION = assets.c.kind == Kind.EVALUATION
 _TO_MODEL = sa.and_(_links.c.role == "model", _links.c.parent == models.c.id)
+_MODELS_OF = sa.select(models, _links.c.asset).where(_TO_MODEL, in_list(_links.c.asset, "translations"))
+CALLER: sa.BindParameter[str] = sa.bindparam("caller")  # the subject
+ACKNOWLEDGED = ~one_of(assets.c.state, UNACKNOWLEDGED)
 
 
 def its_model(*conditions: sa.ColumnElement[bool]) -> sa.ColumnElement[bool]:
@@ -39,29 +45,25 @@ def translates(model_ids: Sequence[str | sa.BindParameter[str]] | sa.Select[Any]
 NOT_ERASED = assets.c.erased.is_(None) & ~its_model(models.c.erased.is_not(None))
 
 
-def readable(caller: Caller, now: float) -> sa.ColumnElement[bool]:
-    """An SQL condition: the caller has read access to the asset. For evaluations, see `evaluation_rule`."""
-    return _readable(caller.subject, list(caller.organisations), now)
+def caller_values(caller: Caller, now: float) -> dict[str, Any]:
+    """The parameters of the conditions here and in `evaluation_rule`."""
+    return {
+        "caller": caller.subject,
+        "caller_reads_in": caller.organisations.keys(),
+        "caller_publishes_in": caller.organisations_as(Role.PUBLISHER),
+        "caller_is_admin_in": caller.organisations_as(Role.ADMIN),
+        "caller_time": now,
+    }
 
 
-def _readable(subject: Any, member: Any, now: Any) -> sa.ColumnElement[bool]:
-    """As `readable`, from values or bind parameters."""
+def is_callers(organisation: sa.ColumnElement[str]) -> sa.ColumnElement[bool]:
+    """An SQL condition: the caller is a member of this organisation."""
+    return in_list(organisation, "caller_reads_in")
 
-    def admits(row: sa.FromClause) -> sa.ColumnElement[bool]:
-        inside = (row.c.visibility == Visibility.ORGANISATION) | (row.c.owner == subject)
-        return sa.or_(row.c.visibility == Visibility.PUBLIC, row.c.organisation.in_(member) & inside)
 
-    def granted(row: sa.FromClause) -> sa.ColumnElement[bool]:
-        return sa.exists().where(grants.c.asset == row.c.id, granted_to(member, now)).correlate(row)
-
-    itself = admits(assets)
-    alone = (~_IS_TRANSLATION | (assets.c.access == Access.OWN)) & itself
-    # One partner must not learn of another.
-    concerns = sa.or_(assets.c.organisation.in_(member), REQUESTED_BY.is_(None), REQUESTED_BY.in_(member))
-    with_model = ((assets.c.access == Access.MODEL) | itself) & its_model(admits(models) | granted(models), concerns)
-    mine = (assets.c.owner == subject) & assets.c.organisation.in_(member)
-    is_known = assets.c.state.not_in(UNACKNOWLEDGED) | mine
-    return sa.and_(~_IS_EVALUATION, is_known, alone | granted(assets) | with_model)
+def is_valid(grant: sa.Table) -> sa.ColumnElement[bool]:
+    """An SQL condition: the row of a table of grants has not expired."""
+    return grant.c.expires.is_(None) | (grant.c.expires > sa.bindparam("caller_time"))
 
 
 def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> sa.ColumnElement[bool]:
@@ -70,38 +72,46 @@ def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> s
     return itself.scalar_subquery().is_not(None)
 
 
-def granted_to(organisations: Any, now: Any) -> sa.ColumnElement[bool]:
-    """An SQL condition: the grant is valid, and for one of these organisations."""
-    return sa.and_(grants.c.organisation.in_(organisations), grants.c.expires.is_(None) | (grants.c.expires > now))
+def _readable() -> sa.ColumnElement[bool]:
+    def admits(row: sa.FromClause) -> sa.ColumnElement[bool]:
+        inside = (row.c.visibility == Visibility.ORGANISATION) | (row.c.owner == CALLER)
+        return sa.or_(row.c.visibility == Visibility.PUBLIC, is_callers(row.c.organisation) & inside)
+
+    def granted(row: sa.FromClause) -> sa.ColumnElement[bool]:
+        return sa.exists().where(grants.c.asset == row.c.id, _IS_GRANTED).correlate(row)
+
+    itself, is_member = admits(assets), is_callers(assets.c.organisation)
+    alone = (~_IS_TRANSLATION | (assets.c.access == Access.OWN)) & itself
+    # One partner must not learn of another.
+    concerns = sa.or_(is_member, REQUESTED_BY.is_(None), is_callers(REQUESTED_BY))
+    with_model = ((assets.c.access == Access.MODEL) | itself) & its_model(admits(models) | granted(models), concerns)
+    is_known = ACKNOWLEDGED | ((assets.c.owner == CALLER) & is_member)
+    return sa.and_(~_IS_EVALUATION, is_known, alone | granted(assets) | with_model)
 
 
-# `readable` for statements that are built once, with the parameters of `reader`.
-BY_READER = _readable(sa.bindparam("reader"), sa.bindparam("reader_member", expanding=True), sa.bindparam("reader_now"))
+def _governable() -> sa.ColumnElement[bool]:
+    is_admin = in_list(assets.c.organisation, "caller_is_admin_in")
+    is_publisher = in_list(assets.c.organisation, "caller_publishes_in")
+    is_own_evaluation = _IS_EVALUATION & REQUESTED_BY.is_(None)
+    registered = (assets.c.owner == CALLER) & (READABLE | is_own_evaluation)
+    return is_admin | (is_publisher & (registered | its_model(models.c.owner == CALLER)))
 
 
-def reader(caller: Caller, now: float) -> dict[str, Any]:
-    return {"reader": caller.subject, "reader_member": list(caller.organisations), "reader_now": now}
+_IS_GRANTED = is_callers(grants.c.organisation) & is_valid(grants)
+READABLE = _readable()  # the caller has read access to the asset; for evaluations, see `evaluation_rule`
+GOVERNABLE = _governable()  # the caller is an admin of the asset's organisation, or registered it or its model
 
 
-def ways_to_read(caller: Caller, now: float) -> list[sa.ColumnElement[bool]]:
-    """Conditions that an index can answer in order of time. Each readable asset meets at least one of them."""
-    member = sorted(caller.organisations)
-    granted = sa.select(grants.c.asset).where(granted_to(member, now))
-    ways = [assets.c.visibility == Visibility.PUBLIC, *(assets.c.organisation == name for name in member)]
-    if member:
+def ways_to_read(organisations: Sequence[sa.BindParameter[str]]) -> list[sa.ColumnElement[bool]]:
+    """Conditions that an index can answer in order of time, for a caller with these organisations.
+
+    Each readable asset meets at least one of them.
+    """
+    granted = sa.select(grants.c.asset).where(_IS_GRANTED)
+    ways = [assets.c.visibility == Visibility.PUBLIC, *(assets.c.organisation == name for name in organisations)]
+    if organisations:
         ways += [assets.c.id.in_(granted), translates(granted)]
     return ways
-
-
-def governable(caller: Caller, now: float) -> sa.ColumnElement[bool]:
-    """An SQL condition: the caller is an admin of the asset's organisation, or registered it or its model."""
-
-    def has(role: Role) -> sa.ColumnElement[bool]:
-        return assets.c.organisation.in_([name for name, actual in caller.organisations.items() if actual >= role])
-
-    is_own_evaluation = _IS_EVALUATION & REQUESTED_BY.is_(None)
-    registered = (assets.c.owner == caller.subject) & (readable(caller, now) | is_own_evaluation)
-    return has(Role.ADMIN) | (has(Role.PUBLISHER) & (registered | its_model(models.c.owner == caller.subject)))
 
 
 def standing(connection: sa.Connection, caller: Caller, rows: Sequence[Asset]) -> list[Asset]:
@@ -122,8 +132,7 @@ def models_of(connection: sa.Connection, rows: Sequence[Asset]) -> dict[str, Ass
     ids = [row.id for row in rows if row.kind == Kind.TRANSLATION]
     if not ids:
         return {}
-    query = sa.select(models, _links.c.asset).where(_TO_MODEL, _links.c.asset.in_(ids))
-    return {row.asset: read_asset(row) for row in connection.execute(query)}
+    return {row.asset: read_asset(row) for row in connection.execute(_MODELS_OF, {"translations": ids})}
 
 
 def _following(translation: Asset, model: Asset) -> Asset:

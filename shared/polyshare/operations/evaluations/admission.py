@@ -18,9 +18,15 @@ from polyshare.operations.access import note
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.evidence import Candidate, is_usable, shortfall
 from polyshare.operations.evaluations.requirements import guarded_aliases, requirements_for
-from polyshare.operations.rule import PARTNER, models_of, readable, translates
+from polyshare.operations.rule import PARTNER, READABLE, caller_values, models_of, translates
 
 REPLACEMENT = "replacement"  # a field of a translation that an admin requested instead of a pinned one
+
+_FINISHED = (
+    sa.select(assets)
+    .where(translates([sa.bindparam("model")]), READABLE, assets.c.state == State.TRANSLATED)
+    .order_by(assets.c.created.desc())
+)
 
 
 def admit(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, alias: str) -> None:
@@ -130,10 +136,7 @@ def _may_replace(connection: sa.Connection, caller: Caller, model: Asset, now: f
 
 def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
     """The translations that could replace the served one, newest first. A reduced one never replaces an exact one."""
-    query = sa.select(assets).where(translates([model.id]), readable(pins.registrant_of(model), now))
-    finished = find_assets(
-        connection, query.where(assets.c.state == State.TRANSLATED).order_by(assets.c.created.desc())
-    )
+    finished = find_assets(connection, _FINISHED, {"model": model.id, **caller_values(pins.registrant_of(model), now)})
     usable = [translation for translation in finished if is_usable(translation) and PARTNER not in translation.fields]
     exact = [translation for translation in usable if "reduced_to" not in translation.fields]
     served = pins.served_translation(connection, model, now)

@@ -15,7 +15,12 @@ from polyshare.domain.assets import Caller, State
 from polyshare.domain.bounds import ScoreBound, read_bounds
 from polyshare.domain.scores import merit
 from polyshare.errors import Conflict
-from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
+from polyshare.operations.access import find_where
+from polyshare.operations.evaluation_rule import (
+    READABLE_EVALUATION,
+    has_input,
+    requested_by,
+)
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.requirements import guarding_names
@@ -126,8 +131,8 @@ def _scored(
     command = _evaluate_command(requirement, name)
     if found is None:
         raise Conflict(f"{name} has no evaluation with the required options. Run: {command}")
-    is_read = connection.scalar(sa.select(assets.c.id).where(assets.c.id == found.id, reads_evaluation(caller, now)))
-    is_shown = is_read is not None or requirement.rounded_for in caller.organisations
+    is_read = find_where(connection, caller, found.id, now, READABLE_EVALUATION) is not None
+    is_shown = is_read or requirement.rounded_for in caller.organisations
     # A partner could find exact scores by trying bounds.
     view = view_of(connection, caller, found, now, for_partner=requirement.rounded_for is not None)
     _check_rows(view, model, is_shown=is_shown)

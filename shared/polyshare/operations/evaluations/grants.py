@@ -11,7 +11,11 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.errors import NotFound
 from polyshare.operations.access import find, find_where
-from polyshare.operations.evaluation_rule import evaluable, has_input, requested_by
+from polyshare.operations.evaluation_rule import (
+    EVALUABLE,
+    has_input,
+    requested_by,
+)
 
 GRANTED = "share to evaluate"  # a change in the journal, and an action in the audit log
 # The parameters about columns. Others can quote a label, a cell or the name of a sheet.
@@ -29,7 +33,7 @@ def find_evaluable(
     try:
         return find(connection, caller, reference, now), None
     except NotFound:
-        dataset = find_where(connection, reference, evaluable(list(caller.organisations), now))
+        dataset = find_where(connection, caller, reference, now, EVALUABLE)
         if dataset is None:
             raise
     valid = [grant for grant in grants_of(connection, dataset.id) if grant.expires is None or grant.expires > now]

@@ -7,15 +7,13 @@ from collections.abc import Iterable
 from msgspec.structs import replace
 
 from polyshare.api import Evaluation, Leaderboard, Ranked, Ranking, Score
-from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Kind, State
+from polyshare.domain.assets import Caller, Kind
 from polyshare.domain.scores import MAIN_METRICS, check_metric, merit
 from polyshare.errors import Invalid
-from polyshare.operations.evaluation_rule import has_input
 from polyshare.operations.evaluations.grants import find_evaluable
 from polyshare.operations.evaluations.missing_metric import why_missing
-from polyshare.operations.evaluations.views import MOST_LISTED, seen
+from polyshare.operations.evaluations.views import MOST_LISTED, usable_on
 
 
 def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") -> Leaderboard:
@@ -27,8 +25,7 @@ def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") 
         dataset, _ = find_evaluable(connection, caller, reference, now)
         if dataset.kind != Kind.DATASET:
             raise Invalid(f"{reference} is no dataset: polyshare evaluations {reference} shows a model's scores")
-        usable = has_input(dataset.id), assets.c.state == State.EVALUATED, assets.c.revoked.is_(None)
-        found = seen(connection, caller, usable, now, MOST_LISTED + 1)
+        found = usable_on(connection, caller, dataset.id, now)
     readable = [one for one in found[:MOST_LISTED] if one.translation is not None and "model" not in one.erased]
     rankings = [_ranking(comparable, metric) for comparable in _comparable(readable, metric)]
     rankings.sort(key=lambda ranking: (bool(metric) and ranking.metric != metric, -len(ranking.places)))

@@ -11,32 +11,33 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset
+from polyshare.catalogue.lists import one_of
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Role, State
 from polyshare.operations import journal
 from polyshare.operations.evaluations.requirements import guarded_aliases
-from polyshare.operations.rule import BY_READER, is_offered, models_of, reader, translates
+from polyshare.operations.rule import READABLE, caller_values, is_offered, models_of, translates
 
 PINNED, UNPINNED = "translation pinned", "translation unpinned"  # stages, and changes in the journal
 
-# Built once: SQLAlchemy takes as long to build a statement as to run it, and clients poll the status.
 _MODEL: sa.BindParameter[str] = sa.bindparam("asset")
 _PINS = (
     sa.select(stages.c.stage, stages.c.detail)
-    .where(stages.c.asset == _MODEL, stages.c.stage.in_((PINNED, UNPINNED)))
+    .where(stages.c.asset == _MODEL, one_of(stages.c.stage, (PINNED, UNPINNED)))
     .order_by(stages.c.row.desc())
     .limit(2)
 )
+_LAST_PIN = _PINS.where(stages.c.stage == PINNED)
 _TRANSLATIONS = (
     sa.select(assets.c.id, assets.c.fields)
-    .where(translates([_MODEL]), BY_READER)
+    .where(translates([_MODEL]), READABLE)
     .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
     .order_by(assets.c.created.desc())
 )
@@ -49,13 +50,20 @@ class Pin:
     translation: str | None
 
 
-def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
-    """The id of the translation that stands for a model: the pinned one, even if it is revoked, or else the newest."""
+class Choice(NamedTuple):
+    """The id of the translation that stands for a model, and whether the model has a pin."""
+
+    translation: str | None
+    is_pinned: bool
+
+
+def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> Choice:
+    """The pinned translation, even if it is revoked, or else the newest."""
     pin = pin_of(connection, model)
     if pin is None:
-        return newest_translation(connection, caller, model, now)
+        return Choice(newest_translation(connection, caller, model, now), is_pinned=False)
     readable = {row.id for row in _readable_translations(connection, caller, model, now)}
-    return pin.translation if pin.translation in readable else None
+    return Choice(pin.translation if pin.translation in readable else None, is_pinned=True)
 
 
 def newest_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
@@ -90,7 +98,7 @@ def pin_of(connection: sa.Connection, model: Asset) -> Pin | None:
 
 def last_pin(connection: sa.Connection, model: Asset) -> Pin | None:
     """The newest pin, even if it no longer holds."""
-    found = connection.execute(_PINS.where(stages.c.stage == PINNED), {"asset": model.id}).first()
+    found = connection.execute(_LAST_PIN, {"asset": model.id}).first()
     return None if found is None else Pin(found.detail)
 
 
@@ -138,7 +146,7 @@ def _lacks_pin(connection: sa.Connection, model: Asset) -> bool:
 def _readable_translations(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> list[sa.Row[Any]]:
     if model.kind.noun != "model" or model.state not in COMPLETE:
         return []
-    return list(connection.execute(_TRANSLATIONS, {"asset": model.id, **reader(caller, now)}))
+    return list(connection.execute(_TRANSLATIONS, {"asset": model.id, **caller_values(caller, now)}))
 
 
 def _change(connection: sa.Connection, ports: Ports, model: Asset, change: str, translation: str | None) -> None:

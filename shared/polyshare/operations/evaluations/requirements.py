@@ -13,6 +13,7 @@ import sqlalchemy as sa
 
 from polyshare.api import Require, Requirement, Unrequire
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.moves import current_aliases
 from polyshare.catalogue.tables import requirements
 from polyshare.context import Ports
 from polyshare.domain import decoding
@@ -22,7 +23,7 @@ from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.domain.scores import PARTNER_METRICS, check_metric
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import current_aliases, hold_source, note
+from polyshare.operations.access import hold_source, note
 from polyshare.operations.documents import REQUIREMENT
 from polyshare.operations.evaluations.grants import find_evaluable
 
@@ -30,6 +31,9 @@ REQUIRED = "requirement"  # a change in the journal
 _later = requirements.alias()
 _SAME = [_later.c[name] == requirements.c[name] for name in ("organisation", "name", "alias", "dataset")]
 HOLDS = requirements.c.terms.is_not(None) & ~sa.exists().where(*_SAME, _later.c.at > requirements.c.at)
+_NAMED = requirements.c.organisation == sa.bindparam("organisation"), requirements.c.name == sa.bindparam("name")
+_OF_NAME = sa.select(requirements).where(*_NAMED, HOLDS).order_by(requirements.c.alias, requirements.c.at)
+_LAST_CHANGE = sa.select(sa.func.max(requirements.c.at)).where(*_NAMED)
 
 
 def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, body: Require) -> None:
@@ -73,12 +77,11 @@ def unrequire(connection: sa.Connection, ports: Ports, caller: Caller, model: As
 
 def requirements_of(connection: sa.Connection, model: Asset) -> list[Requirement]:
     """Those of all aliases of a model's name."""
-    query = sa.select(requirements).where(*_of_name(model), HOLDS).order_by(requirements.c.alias, requirements.c.at)
     return [
         decoding.convert(
             {**row.terms, "alias": row.alias, "dataset_id": row.dataset, "by": row.by, "at": row.at}, Requirement
         )
-        for row in connection.execute(query)
+        for row in connection.execute(_OF_NAME, _of_name(model))
     ]
 
 
@@ -97,7 +100,7 @@ def guarded_aliases(connection: sa.Connection, model: Asset) -> list[str]:
     """The aliases that point to this version and have a requirement."""
     if model.kind.noun != "model" or model.name is None:
         return []
-    required = set(connection.scalars(sa.select(requirements.c.alias).where(*_of_name(model), HOLDS)))
+    required = {row.alias for row in connection.execute(_OF_NAME, _of_name(model))}
     if not required:
         return []
     held = [move.alias for move in current_aliases(connection, [model.id])]
@@ -109,8 +112,8 @@ def guarding_names(alias: str) -> list[str]:
     return [alias, alias.removeprefix(STAGE_PREFIX)]
 
 
-def _of_name(model: Asset) -> list[sa.ColumnElement[bool]]:
-    return [requirements.c.organisation == model.organisation, requirements.c.name == model.name]
+def _of_name(model: Asset) -> dict[str, str | None]:
+    return {"organisation": model.organisation, "name": model.name}
 
 
 def _change(
@@ -123,7 +126,7 @@ def _change(
     terms: Mapping[str, Any] | None,
 ) -> None:
     now = ports.clock.now()
-    last = connection.scalar(sa.select(sa.func.max(requirements.c.at)).where(*_of_name(model))) or 0.0
+    last = connection.scalar(_LAST_CHANGE, _of_name(model)) or 0.0
     at = max(now, math.nextafter(last, math.inf))  # machines' clocks differ
     change = {"alias": alias, "dataset": dataset, "terms": terms, "by": caller.subject, "at": at}
     restore(connection, model, change)

@@ -10,7 +10,8 @@ from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.domain.assets import Caller, Kind
 from polyshare.domain.channels import TEST
-from polyshare.operations.rule import models_of, readable
+from polyshare.operations.access import readable_among
+from polyshare.operations.rule import models_of
 
 _HELD_OUT = TEST, "validation"  # the channels that a training doesn't learn from
 _MOST_COMPARED, _MAX_COMPARED_BYTES = 8, 1024**3  # datasets, and their size together
@@ -35,7 +36,7 @@ def training_data(
     above = above.union(learnt.where(parents.c.asset == above.c.parent))
     query = sa.select(assets).where(assets.c.id.in_(above.select()), assets.c.kind == Kind.DATASET)
     sources = find_assets(connection, query.order_by(assets.c.created.desc(), assets.c.id))
-    shown = set(connection.scalars(query.with_only_columns(assets.c.id).where(readable(caller, now))))
+    shown = readable_among(connection, caller, [source.id for source in sources], now)
 
     usable = [one for one in sources if compares and one.id in shown and not one.erased and not one.revoked]
     compared = _within_limits(connection, usable)

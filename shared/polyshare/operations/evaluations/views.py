@@ -5,14 +5,16 @@ A partner who can't read the dataset gets the fields that `_for_partner` lists. 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 import sqlalchemy as sa
 from msgspec.structs import replace
 
 from polyshare.api import Evaluation, EvaluationPart, Evaluations, Group, Score
 from polyshare.catalogue.assets import Asset, read_asset
+from polyshare.catalogue.lists import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain import decoding
@@ -32,15 +34,15 @@ from polyshare.domain.scores import (
     rounded,
 )
 from polyshare.errors import Invalid
+from polyshare.operations.access import readable_among
 from polyshare.operations.evaluation_rule import (
-    Condition,
-    has_input,
-    is_its_partner,
+    HAS_INPUT,
+    READABLE_EVALUATION,
+    REQUESTED_AS_PARTNER,
     partner_of_evaluation,
-    reads_evaluation,
 )
 from polyshare.operations.evaluations.grants import find_evaluable, grant_for_partner
-from polyshare.operations.rule import models_of, readable, standing, translates
+from polyshare.operations.rule import caller_values, models_of, standing, translates
 
 MOST_LISTED = 1000
 PARTNER_ERRORS = {  # by the problem that the job reports
@@ -53,6 +55,19 @@ PARTNER_ERRORS = {  # by the problem that the job reports
     "limit": "the model exceeded the limit of time or memory",
 }
 OTHER_ERROR = "the evaluation could not be completed"
+
+_SEEN = (
+    sa.select(assets, READABLE_EVALUATION.label("is_reader"))
+    .where(assets.c.erased.is_(None), READABLE_EVALUATION | REQUESTED_AS_PARTNER)
+    .order_by(assets.c.created.desc())
+    .limit(MOST_LISTED + 1)
+)
+_BY_ID = _SEEN.where(assets.c.id == sa.bindparam("evaluation"))
+_BY_INPUT = _SEEN.where(HAS_INPUT)
+_USABLE_BY_INPUT = _BY_INPUT.where(assets.c.state == State.EVALUATED, assets.c.revoked.is_(None))
+_LINKS = sa.select(assets, parents.c.asset.label("child"), parents.c.role).where(
+    parents.c.parent == assets.c.id, in_list(parents.c.asset, "evaluations")
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,19 +88,26 @@ def evaluations(ports: Ports, caller: Caller, reference: str) -> Evaluations:
         if asset.kind == Kind.EVALUATION:
             raise Invalid(f"{reference} is an evaluation: name a model or a dataset")
         inputs = [asset.id, *connection.scalars(sa.select(assets.c.id).where(translates([asset.id])))]
-        found = seen(connection, caller, [has_input(*inputs)], now, MOST_LISTED + 1)
+        found = _seen(connection, caller, _BY_INPUT, {"inputs": inputs}, now)
     shown_grant = grant_for_partner(grant) if grant else None
     return Evaluations(found[:MOST_LISTED], shown_grant, truncated=len(found) > MOST_LISTED)
 
 
-def seen(
-    connection: sa.Connection, caller: Caller, conditions: Sequence[Condition], now: float, limit: int = MOST_LISTED
+def seen_by_id(connection: sa.Connection, caller: Caller, evaluation: str, now: float) -> Evaluation | None:
+    """An evaluation, if the caller may see it."""
+    found = _seen(connection, caller, _BY_ID, {"evaluation": evaluation}, now)
+    return found[0] if found else None
+
+
+def usable_on(connection: sa.Connection, caller: Caller, dataset: str, now: float) -> list[Evaluation]:
+    """The finished evaluations on a dataset that are not revoked, newest first; at most `MOST_LISTED` and one more."""
+    return _seen(connection, caller, _USABLE_BY_INPUT, {"inputs": [dataset]}, now)
+
+
+def _seen(
+    connection: sa.Connection, caller: Caller, query: sa.Select[Any], values: Mapping[str, object], now: float
 ) -> list[Evaluation]:
-    """The evaluations that meet the conditions and that the caller may see, newest first."""
-    is_reader = reads_evaluation(caller, now)
-    query = sa.select(assets, is_reader.label("is_reader"))
-    query = query.where(*conditions, assets.c.erased.is_(None), is_reader | is_its_partner(caller, now))
-    rows = connection.execute(query.order_by(assets.c.created.desc()).limit(limit)).all()
+    rows = connection.execute(query, {**values, **caller_values(caller, now)}).all()
     inputs = _inputs(connection, caller, [row.id for row in rows], now)
     found = []
     for row in rows:
@@ -175,14 +197,13 @@ def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
 
 def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: float) -> dict[str, _Inputs]:
     """By the ids of evaluations."""
-    query = sa.select(assets, parents.c.asset.label("child"), parents.c.role)
-    links = connection.execute(query.where(parents.c.parent == assets.c.id, parents.c.asset.in_(ids))).all()
+    links = connection.execute(_LINKS, {"evaluations": ids}).all()
     linked = standing(connection, caller, [read_asset(link) for link in links])
     by_role = {(link.child, link.role): one for link, one in zip(links, linked, strict=True)}
     models = models_of(connection, linked)
     models = dict(zip(models, standing(connection, caller, list(models.values())), strict=True))
     involved = {*models, *(model.id for model in models.values())}
-    shown = set(connection.scalars(sa.select(assets.c.id).where(assets.c.id.in_(involved), readable(caller, now))))
+    shown = readable_among(connection, caller, involved, now)
     found = {}
     for one in ids:
         translation = by_role[one, TRANSLATION]

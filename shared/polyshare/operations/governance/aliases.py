@@ -11,19 +11,19 @@ from msgspec.structs import replace
 
 from polyshare.api import Aliases, AliasMove, Require, SetAlias, SignedMove, Unrequire
 from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.moves import Move, newest_move
+from polyshare.catalogue.moves import CURRENT_MOVES, Move, newest_move
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import current_aliases, find, find_to_govern, note, organisation_of
+from polyshare.operations.access import find, find_to_govern, note, organisation_of
 from polyshare.operations.documents import MOVE
 from polyshare.operations.evaluations import admission, pins, requirements
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.governance.govern import check_registered, governed, locked
 from polyshare.operations.governance.moves import lock_aliases, seal
-from polyshare.operations.rule import readable
+from polyshare.operations.rule import READABLE, caller_values
 from polyshare.operations.webhooks.queue import announce
 
 _MOST_MOVES = 1000
@@ -103,9 +103,14 @@ def _versions(asset: Asset) -> sa.Select[Any]:
     return sa.select(assets.c.id).where(assets.c.organisation == asset.organisation, assets.c.name == asset.name)
 
 
+def _current(asset: Asset, condition: sa.ColumnElement[bool]) -> sa.Select[Any]:
+    """The moves by which aliases point to those versions of an asset's name that meet a condition."""
+    return CURRENT_MOVES.where(aliases.c.asset.in_(_versions(asset).where(condition)))
+
+
 def _holders(connection: sa.Connection, model: Asset, alias: str) -> list[Asset]:
     """The versions to which a requirement of this alias applies, except erased ones."""
-    moves = current_aliases(connection, _versions(model).where(assets.c.erased.is_(None)))
+    moves = connection.execute(_current(model, assets.c.erased.is_(None))).all()
     ids = {move.asset for move in moves if alias in requirements.guarding_names(move.alias)}
     return [get_asset(connection, asset) for asset in sorted(ids)]
 
@@ -121,9 +126,10 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
     moves = connection.execute(
         sa.select(aliases, assets.c.version)
         .join(assets, assets.c.id == aliases.c.asset)
-        .where(aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, readable(caller, now))
+        .where(aliases.c.organisation == asset.organisation, aliases.c.name == asset.name, READABLE)
         .order_by(aliases.c.at.desc())
-        .limit(_MOST_MOVES + 1)
+        .limit(_MOST_MOVES + 1),
+        caller_values(caller, now),
     ).all()
     found = [
         AliasMove(
@@ -135,7 +141,7 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
     required = requirements.requirements_of(connection, asset) if caller.role(asset.organisation) else []
     if not required:
         return history
-    current = current_aliases(connection, _versions(asset).where(readable(caller, now)))
+    current = connection.execute(_current(asset, READABLE), caller_values(caller, now)).all()
     holders = {move.alias: get_asset(connection, move.asset) for move in current}
     for requirement in required:
         if holder := holders.get(requirement.alias):

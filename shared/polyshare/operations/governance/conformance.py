@@ -22,7 +22,7 @@ from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid
 from polyshare.operations.access import find, organisation_of
 from polyshare.operations.governance.attestations import add, attestable, seal
-from polyshare.operations.rule import NOT_ERASED, readable
+from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values
 from polyshare.operations.uploads.blobs import part_digests
 
 KEY = "conformance"  # of an api.Conformance in a stored attestation
@@ -59,11 +59,12 @@ def listing(ports: Ports, caller: Caller, reference: str, cursor: str = "") -> C
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, now)
         children = sa.select(assets.c.id).join(parents, parents.c.asset == assets.c.id)
-        children = children.where(parents.c.parent == asset.id, readable(caller, now), NOT_ERASED)
+        children = children.where(parents.c.parent == asset.id, READABLE, NOT_ERASED)
         query = _STORED.where((attestations.c.asset == asset.id) | attestations.c.asset.in_(children), _ID.is_not(None))
         if cursor:
             query = query.where(attestations.c.row < int(cursor))
-        rows = connection.execute(query.order_by(attestations.c.row.desc()).limit(_PAGE + 1)).all()
+        query = query.order_by(attestations.c.row.desc()).limit(_PAGE + 1)
+        rows = connection.execute(query, caller_values(caller, now)).all()
     found = [decoding.convert(row.conformance, Conformance) for row in rows[:_PAGE]]
     return Conformances(found, str(rows[_PAGE - 1].row) if len(rows) > _PAGE else None)
 

@@ -12,10 +12,10 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.jobs import find_job
+from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED, add_stage, has_stage
-from polyshare.catalogue.tables import assets, files, jobs, multiparts, stages, uploads
+from polyshare.catalogue.tables import assets, files, multiparts, stages, uploads
 from polyshare.context import Ports
 from polyshare.errors import Conflict
 from polyshare.operations import journal
@@ -88,7 +88,7 @@ def _find_remains(connection: sa.Connection, asset: str) -> _Remains:
     row = get_asset(connection, asset)
     keys = set(connection.scalars(_keys_of(asset)))
     its_uploads = [asset]
-    job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset))
+    job = job_of(connection, asset)
     if job is not None:
         its_uploads += [job.id, *uploads_of(job)]
     shared_keys = set(connection.scalars(_KEYS_IN_USE.where(files.c.key.in_(_keys_of(asset)))))

@@ -6,12 +6,16 @@ import sqlalchemy as sa
 
 from polyshare.api import Descendant, Governed
 from polyshare.catalogue.assets import read_asset
-from polyshare.catalogue.tables import assets, audit, parents
+from polyshare.catalogue.moves import CURRENT_MOVES
+from polyshare.catalogue.tables import aliases, assets, audit, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, alias_reference
-from polyshare.operations.access import current_aliases, find_to_govern
-from polyshare.operations.evaluation_rule import governs_with_evaluations, reads_evaluation
-from polyshare.operations.rule import readable, standing
+from polyshare.operations.access import find_to_govern
+from polyshare.operations.evaluation_rule import (
+    GOVERNABLE_WITH_EVALUATIONS,
+    READABLE_EVALUATION,
+)
+from polyshare.operations.rule import READABLE, caller_values, standing
 
 _MOST_LISTED = 1000
 
@@ -19,21 +23,23 @@ _MOST_LISTED = 1000
 def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
     """Changes nothing. Raises NotFound, and Forbidden unless the caller can govern the asset."""
     now = ports.clock.now()
-    governs = governs_with_evaluations(caller, now)
-    known = governs | readable(caller, now) | reads_evaluation(caller, now)
+    governs, values = GOVERNABLE_WITH_EVALUATIONS, caller_values(caller, now)
+    known = governs | READABLE | READABLE_EVALUATION
     with ports.catalogue.reading() as connection:
         asset = find_to_govern(connection, caller, reference, now)
         affected = family(asset.id)
         below = affected, assets.c.id != asset.id
         query = sa.select(assets, governs.label("governs")).where(*below, known).order_by(assets.c.created)
-        rows = connection.execute(query.limit(_MOST_LISTED)).all()
+        rows = connection.execute(query.limit(_MOST_LISTED), values).all()
         seen = standing(connection, caller, [read_asset(row) for row in rows])
         count = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*below)).scalar_one()
-        pointing = current_aliases(connection, sa.select(assets.c.id).where(affected, known))
+        known_ids = sa.select(assets.c.id).where(affected, known)
+        pointing = connection.execute(CURRENT_MOVES.where(aliases.c.asset.in_(known_ids)), values).all()
         reads = connection.execute(
             sa.select(audit.c.subject, audit.c.detail["organisation"].as_string().label("organisation"))
             .where(audit.c.action == "read", audit.c.asset.in_(sa.select(assets.c.id).where(affected, governs)))
-            .distinct()
+            .distinct(),
+            values,
         ).all()
     return Governed(
         asset.id,

@@ -14,16 +14,16 @@ import sqlalchemy as sa
 from polyshare.api import Prune, Pruned, PrunedVersion
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import UNFINISHED
-from polyshare.catalogue.tables import assets, evaluation_grants, files, grants, jobs, parents, requirements
+from polyshare.catalogue.moves import CURRENT_MOVES
+from polyshare.catalogue.tables import aliases, assets, evaluation_grants, files, grants, jobs, parents, requirements
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, State, Visibility
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.errors import Forbidden, Invalid, NotFound
-from polyshare.operations.access import current_aliases
 from polyshare.operations.evaluations.evidence import rival_of
 from polyshare.operations.evaluations.requirements import HOLDS, requirements_of
 from polyshare.operations.governance.recall import begin_erasure, end_erasure
-from polyshare.operations.rule import governable, readable
+from polyshare.operations.rule import GOVERNABLE, READABLE, caller_values
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,11 +107,10 @@ def _known_versions(
     connection: sa.Connection, caller: Caller, named: sa.ColumnElement[bool], now: float
 ) -> list[_Version]:
     """Newest first. Versions that the caller can neither read nor govern are not counted, shown or erased."""
-    governs = governable(caller, now)
     columns = assets.c["id", "version", "created", "owner", "visibility", "state", "revoked", "erased"]
-    query = sa.select(*columns, governs.label("governs")).order_by(assets.c.version.desc())
-    query = query.where(named, assets.c.version.is_not(None), governs | readable(caller, now))
-    return [_Version(**row) for row in connection.execute(query).mappings()]
+    query = sa.select(*columns, GOVERNABLE.label("governs")).order_by(assets.c.version.desc())
+    query = query.where(named, assets.c.version.is_not(None), GOVERNABLE | READABLE)
+    return [_Version(**row) for row in connection.execute(query, caller_values(caller, now)).mappings()]
 
 
 def _recent(versions: Sequence[_Version], body: Prune, now: float) -> Iterator[tuple[str, str]]:
@@ -140,7 +139,7 @@ def _not_erasable(
 
 def _needed(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[str, str]]:
     """Versions with an alias, and sources of other assets, also of those that the caller can't read."""
-    for row in current_aliases(connection, ids):
+    for row in connection.execute(CURRENT_MOVES.where(aliases.c.asset.in_(ids))):
         yield row.asset, f"has the alias {row.alias}"
     child, link = assets.alias(), parents.alias()
     was_abandoned = (child.c.state == State.FAILED) & child.c.record.is_(None)

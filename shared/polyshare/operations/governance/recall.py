@@ -8,7 +8,7 @@ from polyshare import events
 from polyshare.api import Erase, Governed, Revoke
 from polyshare.catalogue import outbox, search
 from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, get_asset
-from polyshare.catalogue.jobs import find_job
+from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, evaluation_grants, grants, jobs, stages, writes
 from polyshare.context import Ports
@@ -19,7 +19,9 @@ from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
 from polyshare.operations.documents import lasting_fields
-from polyshare.operations.evaluation_rule import governs_with_evaluations
+from polyshare.operations.evaluation_rule import (
+    GOVERNABLE_WITH_EVALUATIONS,
+)
 from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance import attestations
 from polyshare.operations.governance.erasure import finish_erasing
@@ -27,7 +29,7 @@ from polyshare.operations.governance.following import follow, translations_of
 from polyshare.operations.governance.govern import check_registered, locked
 from polyshare.operations.governance.impact import family, impact
 from polyshare.operations.jobs.results import fail
-from polyshare.operations.rule import models, models_of, translates
+from polyshare.operations.rule import caller_values, models, models_of, translates
 from polyshare.operations.webhooks.queue import announce
 
 REGISTRY = Caller("polyshare")
@@ -60,11 +62,12 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
             raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
         _revoke(connection, ports, caller, asset, body.reason)
         unrevoked = sa.select(assets.c.id).order_by(assets.c.id)
-        unrevoked = unrevoked.where(family(asset.id), governs_with_evaluations(caller, now), assets.c.revoked.is_(None))
+        unrevoked = unrevoked.where(family(asset.id), GOVERNABLE_WITH_EVALUATIONS, assets.c.revoked.is_(None))
+        values = caller_values(caller, now)
         # Verifiers of format 2 read only a translation's own contract.
-        for translation in connection.scalars(unrevoked.where(translates([asset.id]))).all():
+        for translation in connection.scalars(unrevoked.where(translates([asset.id])), values).all():
             _lock_and_revoke(connection, ports, caller, translation, body.reason)
-        descendants = connection.scalars(unrevoked).all() if body.descendants else []
+        descendants = connection.scalars(unrevoked, values).all() if body.descendants else []
     try:
         for descendant in descendants:
             with ports.catalogue.transaction() as connection:
@@ -145,7 +148,7 @@ def end_erasure(ports: Ports, caller: Caller, asset: str, translations: list[Ass
 def erase_translation(ports: Ports, translation: str, caller: Caller = REGISTRY) -> None:
     """End the job of an erased model's translation, and erase it. If that is too early, `sweep` repeats it."""
     with ports.catalogue.transaction() as connection:
-        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == translation))
+        job = job_of(connection, translation)
         if get_asset(connection, translation).state in UNACKNOWLEDGED:
             return
         if job and not job.is_over:
@@ -163,7 +166,7 @@ def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset
     """Returns False if the asset is not finished."""
     if asset.erased is not None:
         return True
-    job, now = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset.id)), ports.clock.now()
+    job, now = job_of(connection, asset.id), ports.clock.now()
     if asset.state in UNACKNOWLEDGED or (job is not None and not job.is_over):
         return False
     if asset.kind == Kind.TRANSLATION:

@@ -10,6 +10,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
+from polyshare.catalogue.lists import in_list
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
@@ -30,14 +31,16 @@ _log = logging.getLogger("polyshare")
 ATTEMPTS = 3  # after platform failures; a failed training is not repeated
 _BYTES_PER_FILE = 16 * 1024  # ext4 has one inode for each
 _QUEUE_SECONDS = 7 * 86_400  # maximum time in the runner's queue
+_CHILDREN = sa.select(parents.c.asset).where(in_list(parents.c.parent, "registered"))
+_WAITING = sa.select(jobs.c.id).where(
+    jobs.c.state == JobState.WAITING, in_list(jobs.c.asset, "registered") | jobs.c.asset.in_(_CHILDREN)
+)
 
 
 def start_ready(ports: Ports, registered: Sequence[str]) -> None:
     """Start the jobs of these assets and their children whose inputs are all anchored. Idempotent."""
     with ports.catalogue.reading() as connection:
-        children = sa.select(parents.c.asset).where(parents.c.parent.in_(registered))
-        mine = sa.or_(jobs.c.asset.in_(registered), jobs.c.asset.in_(children))
-        waiting = connection.scalars(sa.select(jobs.c.id).where(jobs.c.state == JobState.WAITING, mine)).all()
+        waiting = connection.scalars(_WAITING, {"registered": registered}).all()
     for job in waiting:
         start(ports, job)
 

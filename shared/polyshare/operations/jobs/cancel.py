@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import fail_asset
-from polyshare.catalogue.jobs import JobState, find_job, get_job, move_job
+from polyshare.catalogue.jobs import JobState, get_job, job_of, move_job
 from polyshare.catalogue.locks import lock_asset, lock_job
 from polyshare.catalogue.tables import jobs, uploads
 from polyshare.context import Ports
@@ -28,7 +28,7 @@ def cancel(ports: Ports, caller: Caller, reference: str) -> str:
     now, reason = ports.clock.now(), f"cancelled by {caller.subject}"
     with ports.catalogue.transaction() as connection:
         asset = find_to_govern(connection, caller, reference, now, unfinished=True)
-        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset.id))
+        job = job_of(connection, asset.id)
         if job is not None:
             lock_job(connection, job.id)
             job = get_job(connection, job.id)
@@ -54,7 +54,7 @@ def cancel(ports: Ports, caller: Caller, reference: str) -> str:
 def is_stopping(ports: Ports, asset: str) -> bool:
     """Whether a cancelled training is still saving its work."""
     with ports.catalogue.reading() as connection:
-        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == asset))
+        job = job_of(connection, asset)
         return job is not None and not job.is_over and stop_reason(connection, asset) is not None
 
 
@@ -71,7 +71,7 @@ def abandon(ports: Ports, upload: str, reason: str) -> bool:
             return False
         if asset.state == State.UPLOADING:
             connection.execute(uploads.update().where(uploads.c.id == upload).values(expires=settled))
-            job = find_job(connection, sa.select(jobs).where(jobs.c.asset == upload))
+            job = job_of(connection, upload)
             if job is not None:
                 move_job(connection, job.id, JobState.FAILED)
             fail_asset(connection, asset.id, reason, now)

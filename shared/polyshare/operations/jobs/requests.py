@@ -17,7 +17,7 @@ from polyshare.api import AskInputUrls, AskOutputUrls, InputFile, JobDocument, J
 from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
 from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
 from polyshare.catalogue.locks import lock_job
-from polyshare.catalogue.tables import assets, files, jobs, parents, stages
+from polyshare.catalogue.tables import assets, evaluation_grants, files, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.channels import CODE, channel_files, shadowed
@@ -28,16 +28,28 @@ from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.operations.access import note_reader, requester
-from polyshare.operations.evaluation_rule import evaluable, partner_of_evaluation
+from polyshare.operations.evaluation_rule import evaluable_by, partner_of_evaluation
 from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.stopping import last_stage, stop_reason
 from polyshare.operations.registration import job_limits
-from polyshare.operations.rule import readable, standing
+from polyshare.operations.rule import READABLE, caller_values, standing
 from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
 
 _TRANSLATION_OPTIONS = "opset", "dtype", "example", "file", "max_loss"
+_HAS_ACCESS = READABLE | evaluable_by(evaluation_grants.c.organisation == sa.bindparam("partner"))
+_INPUTS = (
+    sa.select(assets, parents.c.role, _HAS_ACCESS.label("readable"))
+    .join(parents, parents.c.parent == assets.c.id)
+    .where(parents.c.asset == sa.bindparam("asset"))
+    .order_by(parents.c.position)
+)
+_FILES = (
+    sa.select(files)
+    .where(files.c.asset == sa.bindparam("asset"), files.c.part == sa.bindparam("part"))
+    .order_by(files.c.position)
+)
 
 
 def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
@@ -160,7 +172,7 @@ def sign_outputs(ports: Ports, job: str, token: str, body: AskOutputUrls) -> lis
 
 def authenticate(connection: sa.Connection, ports: Ports, job: str, token: str) -> JobRow:
     """The job, if the token is valid for it. Raises Unauthenticated, also if there is no such job."""
-    row = find_job(connection, sa.select(jobs).where(jobs.c.id == job))
+    row = find_job(connection, job)
     token_hash = sha256(token.encode()).digest()
     if row is None or row.token_hash is None or not hmac.compare_digest(row.token_hash, token_hash):
         raise Unauthenticated("this token is not for this job and its running attempt")
@@ -174,18 +186,10 @@ def readable_inputs(connection: sa.Connection, row: JobRow, asset: Asset, now: f
 
     Raises Erased if one was erased, Forbidden if the caller who registered the job lost access to one.
     """
-    has_access = readable(requester(row, asset), now)
-    if partner := partner_of_evaluation(asset):
-        has_access |= evaluable([partner], now)
-    linked: list[sa.Row[Any]] = list(
-        connection.execute(
-            sa.select(*assets.c, parents.c.role, has_access.label("readable"))
-            .join(parents, parents.c.parent == assets.c.id)
-            .where(parents.c.asset == asset.id)
-            .order_by(parents.c.position)
-        )
-    )
-    inputs = standing(connection, requester(row, asset), [read_asset(link) for link in linked])
+    caller = requester(row, asset)
+    values = {"asset": asset.id, "partner": partner_of_evaluation(asset), **caller_values(caller, now)}
+    linked = connection.execute(_INPUTS, values).all()
+    inputs = standing(connection, caller, [read_asset(link) for link in linked])
     for parent, link in zip(inputs, linked, strict=True):
         if parent.erased is not None:
             raise Erased(f"{parent.id}, an input of this job, was erased")
@@ -242,9 +246,7 @@ def _lost_checkpoints(ports: Ports, row: JobRow, asset: Asset) -> list[dict[str,
 
 
 def _items(connection: sa.Connection, asset: str, part: str) -> list[dict[str, Any]]:
-    rows = connection.execute(
-        sa.select(files).where(files.c.asset == asset, files.c.part == part).order_by(files.c.position)
-    )
+    rows = connection.execute(_FILES, {"asset": asset, "part": part})
     return [{"path": r.path, "size": r.size, "digest": r.digest, "key": r.key} for r in rows]
 
 

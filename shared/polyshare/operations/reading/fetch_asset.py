@@ -40,6 +40,7 @@ SCHEMA = "polyshare/asset/1"
 _HOUR, _MOST_READERS = 3600.0, 10_000
 _readers: dict[tuple[str, str], float] = {}  # when a caller's reads of an asset were last written to the audit log
 PARTS = {"main": ("content", "result"), "source": ("source",), "report": ("report",)}
+_FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset")).order_by(files.c.position)
 
 
 def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
@@ -209,7 +210,7 @@ def chain(ports: Ports) -> Chain:
 
 def _files(connection: sa.Connection, asset: str) -> dict[str, list[sa.Row[Any]]]:
     found: dict[str, list[sa.Row[Any]]] = {"content": [], "source": [], "result": [], "report": []}
-    for row in connection.execute(sa.select(files).where(files.c.asset == asset).order_by(files.c.position)):
+    for row in connection.execute(_FILES, {"asset": asset}):
         found[row.part].append(row)
     return found
 

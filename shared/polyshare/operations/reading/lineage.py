@@ -5,23 +5,46 @@ Of an unreadable relative, the caller gets only the address, kind and revocation
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import DisclosedField, Lineage, Relative, RelativeResult
 from polyshare.catalogue.assets import Asset, find_assets, read_asset
+from polyshare.catalogue.lists import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
+from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.operations.access import find
-from polyshare.operations.rule import BY_READER, readable, reader, standing
+from polyshare.operations.rule import (
+    ACKNOWLEDGED,
+    READABLE,
+    caller_values,
+    standing,
+)
 
 _MAX_DEPTH = 64
 _MAX_RELATIVES = 1000
+
+_Links = Mapping[str, Sequence[sa.Row[Any]]]  # by asset, the `address` and `role` of each of its parents
+_LINKS: sa.Select[Any] = (
+    sa.select(parents.c.asset.label("child"), parents.c.role, assets.c.address)
+    .join(assets, assets.c.id == parents.c.parent)
+    .where(in_list(parents.c.asset, "children"))
+    .order_by(parents.c.asset, parents.c.position)
+)
+_PARENTS = _LINKS.with_only_columns(parents.c.asset.label("child"), parents.c.role, assets, READABLE.label("shown"))
+_CHILDREN = (
+    sa.select(assets)
+    .join(parents, parents.c.asset == assets.c.id)
+    .where(parents.c.parent == sa.bindparam("asset"), READABLE, ACKNOWLEDGED)
+    .order_by(assets.c.created)
+    .limit(_MAX_RELATIVES + 1)
+)
 
 
 def lineage(ports: Ports, caller: Caller, reference: str) -> Lineage:
@@ -44,40 +67,37 @@ def lacks_ancestors(family: Sequence[Relative]) -> bool:
 
 def children(connection: sa.Connection, caller: Caller, asset: str, now: float) -> tuple[list[Relative], bool]:
     """The oldest readable assets that were made from an asset, and whether there are more."""
-    below = find_assets(
-        connection,
-        sa.select(assets)
-        .join(parents, parents.c.asset == assets.c.id)
-        .where(parents.c.parent == asset, readable(caller, now), assets.c.state.not_in(UNACKNOWLEDGED))
-        .order_by(assets.c.created)
-        .limit(_MAX_RELATIVES + 1),
-    )
-    listed = _relatives(connection, caller, [(child, True) for child in below[:_MAX_RELATIVES]])
-    return listed, len(below) > _MAX_RELATIVES
+    below = find_assets(connection, _CHILDREN, {"asset": asset, **caller_values(caller, now)})
+    if not below:
+        return [], False
+    listed = below[:_MAX_RELATIVES]
+    links: dict[str, list[sa.Row[Any]]] = {child.id: [] for child in listed}
+    for link in connection.execute(_LINKS, {"children": list(links)}):
+        links[link.child].append(link)
+    return _relatives(connection, caller, listed, links), len(below) > _MAX_RELATIVES
 
 
 def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> list[Relative]:
-    """The asset and its ancestors, each once, nearest first. Superseded versions are not ancestors."""
-    seen, found, level = {asset.id}, [(asset, True)], [asset.id]
-    for _ in range(_MAX_DEPTH):
-        rows = connection.execute(
-            sa.select(assets, BY_READER.label("shown"))
-            .join(parents, parents.c.parent == assets.c.id)
-            .where(parents.c.asset.in_(level))
-            .order_by(parents.c.asset, parents.c.position),
-            reader(caller, now),
-        ).all()
-        level = []
-        for row in rows:
-            if row.id in seen or len(found) >= _MAX_RELATIVES:
-                continue
-            seen.add(row.id)
-            found.append((read_asset(row), row.shown))
-            if row.shown:
-                level.append(row.id)
-        if not level:
+    """The asset and its ancestors, each once, nearest first. Superseded versions are not ancestors.
+
+    It takes one query for each generation of models.
+    """
+    found, generation = {asset.id: asset}, [asset]
+    links: dict[str, list[sa.Row[Any]]] = {asset.id: []}
+    for depth in range(_MAX_DEPTH + 1):
+        made = [member.id for member in generation if member.kind != Kind.DATASET]  # a dataset has no parents
+        if not made:
             break
-    own, *ancestors = _relatives(connection, caller, found)
+        generation = []
+        for row in connection.execute(_PARENTS, {"children": made, **caller_values(caller, now)}):
+            links[row.child].append(row)
+            if row.id in found or len(found) >= _MAX_RELATIVES or depth == _MAX_DEPTH:
+                continue
+            found[row.id] = read_asset(row)
+            if row.shown:
+                links[row.id] = []
+                generation.append(found[row.id])
+    own, *ancestors = _relatives(connection, caller, list(found.values()), links)
     return [own, *map(_as_ancestor, ancestors)]
 
 
@@ -86,20 +106,12 @@ def _as_ancestor(relative: Relative) -> Relative:
     return msgspec.structs.replace(relative, result=None) if relative.state == State.FAILED else relative
 
 
-def _relatives(connection: sa.Connection, caller: Caller, found: Sequence[tuple[Asset, bool]]) -> list[Relative]:
-    """Describe assets. The flag is False for those without read access."""
-    links: dict[str, list[tuple[str, str]]] = {row.id: [] for row, shown in found if shown}
-    for child, address, role in connection.execute(
-        sa.select(parents.c.asset, assets.c.address, parents.c.role)
-        .join(assets, assets.c.id == parents.c.parent)
-        .where(parents.c.asset.in_(list(links)))
-        .order_by(parents.c.position)
-    ):
-        links[child].append((address, role))
-    return [_relative(row, links.get(row.id)) for row in standing(connection, caller, [row for row, _ in found])]
+def _relatives(connection: sa.Connection, caller: Caller, found: Sequence[Asset], links: _Links) -> list[Relative]:
+    """Describe assets. Those without an entry in `links` are withheld."""
+    return [_relative(row, links.get(row.id)) for row in standing(connection, caller, found)]
 
 
-def _relative(row: Asset, links: Sequence[tuple[str, str]] | None) -> Relative:
+def _relative(row: Asset, links: Sequence[sa.Row[Any]] | None) -> Relative:
     if links is None:
         return Relative(address=row.address or "", kind=row.kind.label, withheld=True, revoked=row.revoked is not None)
     return Relative(
@@ -114,8 +126,8 @@ def _relative(row: Asset, links: Sequence[tuple[str, str]] | None) -> Relative:
         revoked=row.revoked is not None,
         record=row.record.hex() if row.record else None,
         result=_result(row),
-        parents=[address for address, _ in links],
-        roles=[role for _, role in links],
+        parents=[link.address for link in links],
+        roles=[link.role for link in links],
     )
 
 

@@ -6,23 +6,28 @@ import base64
 import json
 import re
 import uuid
-from collections.abc import Iterable, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 import sqlalchemy as sa
 
 from polyshare.api import Listed, Listing
-from polyshare.catalogue import search
-from polyshare.catalogue.assets import Asset, find_assets
-from polyshare.catalogue.tables import assets, field_values, files, parents
+from polyshare.catalogue import names, search
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.data.stored_report import StoredReport
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, check_name, reference_of
+from polyshare.domain.assets import Caller, Kind, check_name, reference_of
 from polyshare.domain.conditions import read_conditions
-from polyshare.domain.metadata import DATA_REPORT, EXAMPLE, PURPOSE, Metadata
+from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.errors import Invalid
-from polyshare.operations.reading.overview import Condition, View
-from polyshare.operations.rule import NOT_ERASED, readable, standing, ways_to_read
+from polyshare.operations.reading.listing_query import Search, select_page
+from polyshare.operations.reading.overview import View
+from polyshare.operations.rule import (
+    READABLE,
+    caller_values,
+    standing,
+)
 
 MAX_PAGE = 100
 KINDS = [kind.label for kind in Kind if kind != Kind.EVALUATION]  # evaluations have lists of their own
@@ -32,6 +37,11 @@ _INCOMPARABLE = (
     "To compare models on one dataset, use polyshare evaluate and polyshare leaderboard"
 )
 _EVERYTHING = View()
+_NAMED_MODELS = (
+    sa.select(parents.c.asset, assets.c.id, assets.c.organisation, assets.c.name, assets.c.version)
+    .join(assets, assets.c.id == parents.c.parent)
+    .where(in_list(parents.c.asset, "translations"), parents.c.role == "model", assets.c.name.is_not(None), READABLE)
+)
 
 
 def listing(
@@ -59,34 +69,21 @@ def listing(
     Raises Invalid.
     """
     now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
-    is_readable = readable(caller, now)
-    wanted = [assets.c.state.not_in(UNACKNOWLEDGED), *_named(kind, organisation, name)]
-    if q:
-        wanted.append(_matches(ports, q[:100].lower()))  # names are in lower case
-    wanted += _with_content(sha256, content_root)
-    dialect = ports.catalogue.dialect
-    conditions = [condition for text in where for condition in read_conditions(text)]
-    wanted += [search.matches(condition, is_readable, dialect) for condition in conditions]
-
-    if not (conditions or sha256 or content_root):
-        wanted.append(~_is_example())
-
-    order, field_names = view.order(), [condition.name for condition in conditions]
     by, is_ascending = _read_sort(sort, cursor)
+    filters = _named(kind, organisation, name) | _with_content(sha256, content_root)
+    conditions = tuple(condition for text in where for condition in read_conditions(text))
+    if cursor:
+        filters["before_time"], filters["before_id"] = _read_cursor(cursor)
+    is_search = any((*where, sort, show, sha256, content_root))
+    field_names = [condition.name for condition in conditions]
     if by:
-        number = search.number_of(by, dialect)
-        wanted.append(number.is_not(None))
-        order.insert(0, number.asc() if is_ascending else number.desc())
         field_names.append(by)
 
-    wanted += view.conditions(wanted, is_readable)
-    if cursor:
-        wanted.append(sa.tuple_(assets.c.created, assets.c.id) < sa.tuple_(*_read_cursor(cursor)))
-    is_search = any((*where, sort, show, sha256, content_root))
-    is_listed = NOT_ERASED if is_search else NOT_ERASED | (assets.c.owner == caller.subject)
-    query = _select(ways_to_read(caller, now), [*wanted, is_readable, is_listed], order, view.start, size + 1)
     with ports.catalogue.reading() as connection:
-        rows = find_assets(connection, query)
+        if q:
+            filters |= _with_text(connection, q[:100].lower())  # names are in lower case
+        wanted = Search(conditions, by, is_ascending, view, with_own_erased=not is_search)
+        rows = select_page(connection, caller, now, wanted, filters, size + 1)
         listed = _describe(connection, caller, rows[:size], [*field_names, *show], now)
         notice = _INCOMPARABLE if by and _mixes_test_sets(connection, rows[:size], by) else None
 
@@ -97,38 +94,38 @@ def listing(
     return Listing(listed, _cursor(rows[size - 1]))
 
 
-def _named(kind: str, organisation: str, name: str) -> list[Condition]:
-    """The conditions for those of the arguments that are not empty. Raises Invalid."""
-    conditions = []
+def _named(kind: str, organisation: str, name: str) -> dict[str, object]:
+    """The filters for those of the arguments that are not empty. Raises Invalid."""
+    filters: dict[str, object] = {}
     if kind:
         if kind.lower() not in KINDS:
             raise Invalid(f"unknown kind {kind[:50]!r}; supported: {', '.join(KINDS)}")
-        conditions.append(assets.c.kind == Kind[kind.upper()])
+        filters["kind"] = Kind[kind.upper()]
     if organisation:
-        conditions.append(assets.c.organisation == check_name(organisation, "organisation"))
+        filters["organisation"] = check_name(organisation, "organisation")
     if name:
-        conditions.append(assets.c.name == check_name(name))
-    return conditions
+        filters["name"] = check_name(name)
+    return filters
 
 
-def _with_content(sha256: str, content_root: bytes | None) -> list[Condition]:
-    """The conditions for assets with a certain file or content root. Raises Invalid."""
-    conditions: list[Condition] = []
+def _with_content(sha256: str, content_root: bytes | None) -> dict[str, object]:
+    """The filters for assets with a certain file or content root. Raises Invalid."""
+    filters: dict[str, object] = {}
     if sha256:
         if not re.fullmatch("[0-9a-f]{64}", sha256):
             raise Invalid("sha256 has 64 hexadecimal digits, as sha256sum prints them")
-        having = sa.select(files.c.asset).where(files.c.digest == f"sha256:{sha256}", files.c.part != "report")
-        conditions.append(assets.c.id.in_(having))
+        filters["digest"] = f"sha256:{sha256}"
     if content_root is not None:
-        conditions.append(sa.or_(assets.c.content_root == content_root, assets.c.result_root == content_root))
-    return conditions
+        filters["content_root"] = content_root
+    return filters
 
 
-def _is_example() -> Condition:
-    """Whether an asset is a dataset that a client registered for `translate --example`."""
-    field = field_values.c
-    is_marked = sa.exists().where(field.asset == assets.c.id, field.name == PURPOSE, field.text == EXAMPLE)
-    return assets.c.name.is_(None) & (assets.c.kind == Kind.DATASET) & is_marked
+def _with_text(connection: sa.Connection, text: str) -> dict[str, object]:
+    """The filters for names that contain a text. If many do, the newest assets soon fill a page."""
+    found = names.containing(connection, text, _FEW_NAMES + 1)
+    if len(found) > _FEW_NAMES:
+        return {"text": text}
+    return {"organisations": {row.organisation for row in found}, "names": {row.name for row in found}}
 
 
 def _read_sort(sort: str, cursor: str) -> tuple[str, bool]:
@@ -137,17 +134,6 @@ def _read_sort(sort: str, cursor: str) -> tuple[str, bool]:
     if direction not in ("", "asc", "desc") or (sort and cursor):
         raise Invalid("sort is NAME, NAME:desc or NAME:asc, without a cursor: only the first page is sorted")
     return name, direction == "asc"
-
-
-def _select(
-    ways: Iterable[Condition], wanted: Sequence[Condition], order: Sequence[Any], start: int, count: int
-) -> sa.Select[Any]:
-    """Select `count` assets from `start`. Each way to read an asset has a subquery, which can use its own index."""
-    end = start + count
-    firsts = [sa.select(assets.c.id).where(way, *wanted).order_by(*order).limit(end).subquery() for way in ways]
-    ids = sa.union(*(sa.select(first.c.id) for first in firsts))
-    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*order).limit(count)
-    return query.offset(start) if start else query
 
 
 def _describe(
@@ -181,31 +167,12 @@ def _test_set(model: Asset) -> object:
     return inputs.get("test") or (inputs.get("dataset"), inputs.get("train"), *chosen_rows)
 
 
-def _matches(ports: Ports, q: str) -> Condition:
-    """Whether an asset's name has this text. Few names are found in their index first, which is faster."""
-    contains: Condition = assets.c.name.contains(q, autoescape=True)
-    if ports.catalogue.dialect == "sqlite":
-        contains = sa.func.instr(assets.c.name, q) > 0  # its LIKE takes up to three times as long
-    names = sa.select(assets.c.organisation, assets.c.name).where(contains).distinct().limit(_FEW_NAMES + 1)
-    with ports.catalogue.reading() as connection:
-        found = [tuple(row) for row in connection.execute(names)]
-    if len(found) > _FEW_NAMES:
-        return contains
-    organisations, names_found = {row[0] for row in found}, {row[1] for row in found}
-    return assets.c.organisation.in_(organisations) & assets.c.name.in_(names_found)
-
-
 def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence[Asset], now: float) -> dict[str, str]:
     """References of the named models that the translations on a page were made from, by translation."""
     translations = [row.id for row in page if row.kind == Kind.TRANSLATION]
     if not translations:
         return {}
-    found = connection.execute(
-        sa.select(parents.c.asset, assets.c.id, assets.c.organisation, assets.c.name, assets.c.version)
-        .join(assets, assets.c.id == parents.c.parent)
-        .where(parents.c.asset.in_(translations))
-        .where(parents.c.role == "model", assets.c.name.is_not(None), readable(caller, now))
-    )
+    found = connection.execute(_NAMED_MODELS, {"translations": translations, **caller_values(caller, now)})
     return {model.asset: reference_of(model) for model in found}
 
 

@@ -9,19 +9,26 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import Listed, Status
+from polyshare.catalogue.lists import in_list, one_of
+from polyshare.catalogue.moves import current_aliases
 from polyshare.catalogue.tables import assets, field_values
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
 from polyshare.errors import Invalid
-from polyshare.operations.access import current_aliases
-from polyshare.operations.rule import NOT_ERASED, its_model, meets, models
+from polyshare.operations.rule import (
+    NOT_ERASED,
+    READABLE,
+    its_model,
+    meets,
+    models,
+)
 
 Condition = sa.ColumnElement[bool]
 _METRIC = "metric_"
 _REVOKED = assets.c.revoked.is_not(None) | its_model(models.c.revoked.is_not(None))
 STATES: dict[str, Condition] = {
-    "usable": assets.c.state.in_(COMPLETE) & ~_REVOKED & NOT_ERASED,
-    "unfinished": assets.c.state.not_in((*COMPLETE, State.FAILED)),
+    "usable": one_of(assets.c.state, COMPLETE) & ~_REVOKED & NOT_ERASED,
+    "unfinished": ~one_of(assets.c.state, (*COMPLETE, State.FAILED)),
     "failed": assets.c.state == State.FAILED,
     "revoked": _REVOKED,
 }
@@ -30,6 +37,10 @@ ORDERS: dict[str, list[Any]] = {
     "name:desc": [assets.c.organisation.desc(), assets.c.name.desc().nulls_last()],
     "created:asc": [assets.c.created],
 }
+_SUMMARISED = sa.select(field_values).where(
+    in_list(field_values.c.asset, "assets"),
+    field_values.c.name.startswith(_METRIC, autoescape=True) | one_of(field_values.c.name, ("licence", "license")),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +51,7 @@ class View:
     translations: bool = True  # also those whose model the caller can read
     state: str = ""  # of STATES
     by: str = ""  # of ORDERS
-    start: int = 0  # rows to skip: sorted lists have no cursor
+    start: int = field(default=0, compare=False)  # rows to skip, in a sorted list; not part of the statement
 
     def __post_init__(self) -> None:
         if self.state and self.state not in STATES:
@@ -49,17 +60,17 @@ class View:
     def order(self) -> list[Any]:
         return [*ORDERS.get(self.by, ()), assets.c.created.desc(), assets.c.id.desc()]
 
-    def conditions(self, wanted: Sequence[Condition], is_readable: Condition) -> list[Condition]:
+    def conditions(self, wanted: Sequence[Condition]) -> list[Condition]:
         """The conditions to add to those of a search."""
         found = [STATES[self.state]] if self.state else []
         if self.per_name:
             later = assets.alias("later")
             same = later.c.organisation == assets.c.organisation, later.c.name == assets.c.name
-            matches = meets(later.c.id, *wanted, *found, is_readable, NOT_ERASED)
+            matches = meets(later.c.id, *wanted, *found, READABLE, NOT_ERASED)
             newer = sa.select(later.c.id).where(*same, later.c.version > assets.c.version, matches).correlate(assets)
             found.append(newer.limit(1).scalar_subquery().is_(None))
         if not self.translations:
-            found.append(~its_model(meets(models.c.id, is_readable)))
+            found.append(~its_model(meets(models.c.id, READABLE)))
         return found
 
 
@@ -75,10 +86,9 @@ class Summary:
 def summaries(ports: Ports, shown: Sequence[Listed | Status]) -> dict[str, Summary]:
     """By id, of assets that a listing or `status` returned to the caller. Those of erased assets are empty."""
     found = {one.id: Summary() for one in shown}
-    ids, column = [one.id for one in shown if not one.erased], field_values.c
-    named = column.name.startswith(_METRIC, autoescape=True) | column.name.in_(("licence", "license"))
+    ids = [one.id for one in shown if not one.erased]
     with ports.catalogue.reading() as connection:
-        for row in connection.execute(sa.select(field_values).where(column.asset.in_(ids), named)):
+        for row in connection.execute(_SUMMARISED, {"assets": ids}):
             if row.name.startswith(_METRIC):
                 found[row.asset].metrics[row.name.removeprefix(_METRIC)] = (
                     row.text if row.number is None else row.number

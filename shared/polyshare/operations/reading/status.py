@@ -9,6 +9,7 @@ import sqlalchemy as sa
 from polyshare.api import Queue, QueuedJob, Stage, Status
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
+from polyshare.catalogue.lists import one_of
 from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
 from polyshare.context import Ports
@@ -16,17 +17,14 @@ from polyshare.domain.assets import Action, Caller, Kind, Role
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
 from polyshare.operations.access import find
-from polyshare.operations.evaluations.pins import chosen_translation, pin_of
-from polyshare.operations.rule import readable, translates
+from polyshare.operations.evaluations.pins import chosen_translation
+from polyshare.operations.rule import READABLE, caller_values, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _MOST_JOBS = 1000
 
-
-# Built once: SQLAlchemy takes as long to build a statement as to run it, and clients poll the status.
 _MINE: sa.BindParameter[str] = sa.bindparam("asset")
 _STAGES = sa.select(stages).where(stages.c.asset == _MINE).order_by(stages.c.row)
-_JOB = sa.select(jobs).where(jobs.c.asset == _MINE)
 # Organisations take turns: first the first job of each, then the second of each. A running job has used its turn.
 # Ingests have a queue of their own.
 _IS_QUEUED, _IS_INGEST = jobs.c.state == JobState.QUEUED, jobs.c.action == Action.INGEST
@@ -36,7 +34,7 @@ _OWN_TURN = sa.func.row_number().over(
 _QUEUE = (
     sa.select(jobs.c.id, jobs.c.state, jobs.c.created, _OWN_TURN.label("turn"), _IS_INGEST.label("is_ingest"))
     .join(assets, assets.c.id == jobs.c.asset)
-    .where(jobs.c.state.in_(STARTED))
+    .where(one_of(jobs.c.state, STARTED))
     .cte()
 )
 _PLACE = sa.func.row_number().over(partition_by=_QUEUE.c.is_ingest, order_by=_QUEUE.c["turn", "created", "id"])
@@ -45,8 +43,20 @@ _POSITION = sa.select(_PLACES.c.place).where(_PLACES.c.id == sa.bindparam("job")
 _ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
 _ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
 _REVOKED_SOURCE = sa.select(assets.c.id).where(assets.c.id.in_(_ABOVE.select()), assets.c.revoked.is_not(None)).limit(1)
-_REJECTED = sa.select(writes.c.row).where(writes.c.asset == _MINE, writes.c.state == "rejected")
-_REPORT = sa.select(files.c.path).where(files.c.asset == _MINE, files.c.part == "report").limit(1)
+_FACTS = (
+    sa.select(
+        jobs.c.id.label("job"),
+        jobs.c.state.label("job_state"),
+        jobs.c.attempt,
+        jobs.c.log_tail,
+        _REVOKED_SOURCE.correlate(None).scalar_subquery().label("revoked_source"),
+        sa.exists().where(writes.c.asset == _MINE, writes.c.state == "rejected").label("is_rejected"),
+        sa.exists().where(files.c.asset == _MINE, files.c.part == "report").label("has_report"),
+    )
+    .outerjoin_from(assets, jobs, jobs.c.asset == assets.c.id)
+    .where(assets.c.id == _MINE)
+    .limit(1)
+)
 
 
 def status(ports: Ports, caller: Caller, reference: str) -> Status:
@@ -55,17 +65,13 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         asset = find(connection, caller, reference, ports.clock.now())
         mine = {"asset": asset.id}
         rows = connection.execute(_STAGES, mine).all()
-        job = connection.execute(_JOB, mine).first()
-        translation = chosen_translation(connection, caller, asset, ports.clock.now())
-        pin = pin_of(connection, asset)
-        sources_revoked = asset.kind != Kind.DATASET and connection.scalar(_REVOKED_SOURCE, mine) is not None
+        facts = connection.execute(_FACTS, mine).one()
+        chosen = chosen_translation(connection, caller, asset, ports.clock.now())
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
-        rejected = connection.execute(_REJECTED, mine).first()
-        report = connection.execute(_REPORT, mine).first()
         position = None
-        if job is not None and job.state == JobState.QUEUED:
-            position = connection.scalar(_POSITION, {"job": job.id})
-    log = job.log_tail if job is not None and asset.erased is None else ""
+        if facts.job_state == JobState.QUEUED:
+            position = connection.scalar(_POSITION, {"job": facts.job})
+    log = facts.log_tail if facts.job is not None and asset.erased is None else ""
     newest = [{}, *read_metrics(log[-_NEWEST:])][-1]
     return Status(
         id=asset.id,
@@ -77,22 +83,22 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         address=asset.address,
         anchored=asset.anchored is not None,
         result_anchored=asset.result_anchored is not None,
-        finished=rejected is not None or asset.is_finished,
+        finished=facts.is_rejected or asset.is_finished,
         reason=asset.reason,
-        report=report is not None,
+        report=facts.has_report,
         position=position,
-        attempt=job.attempt if job is not None and job.attempt else None,
+        attempt=facts.attempt or None,
         revoked=asset.revoked is not None,
         erased=asset.erased is not None,
         erasure_complete=erasure_complete,
-        sources_revoked=sources_revoked,
+        sources_revoked=facts.revoked_source is not None,
         visibility=None if asset.kind == Kind.EVALUATION else asset.visibility,
         stages=[Stage(row.stage, row.at, row.detail) for row in rows],
         log_tail=log,
         metrics={name: value for name, value in newest.items() if math.isfinite(value)},
         non_finite_metrics={name: str(value) for name, value in newest.items() if not math.isfinite(value)},
-        translation=translation,
-        translation_pinned=pin is not None,
+        translation=chosen.translation,
+        translation_pinned=chosen.is_pinned,
         cursor=rows[-1].row if rows else 0,
     )
 
@@ -101,7 +107,6 @@ def queue(ports: Ports, caller: Caller) -> Queue:
     """The jobs that run and that wait, for admins of any organisation. Raises Forbidden."""
     if Role.ADMIN not in caller.organisations.values():
         raise Forbidden("only admins can see the queue: polyshare status shows the place of your own job")
-    shown = readable(caller, ports.clock.now()).label("shown")
     found = (
         sa.select(
             assets.c.id,
@@ -111,7 +116,7 @@ def queue(ports: Ports, caller: Caller) -> Queue:
             jobs.c.state,
             jobs.c.created,
             _PLACES.c.place,
-            shown,
+            READABLE.label("shown"),
         )
         .join(assets, assets.c.id == jobs.c.asset)
         .join(_PLACES, _PLACES.c.id == jobs.c.id, isouter=True)
@@ -120,7 +125,7 @@ def queue(ports: Ports, caller: Caller) -> Queue:
         .limit(_MOST_JOBS + 1)
     )
     with ports.catalogue.reading() as connection:
-        rows = connection.execute(found).all()
+        rows = connection.execute(found, caller_values(caller, ports.clock.now())).all()
     jobs_shown = []
     for row in rows[:_MOST_JOBS]:
         asset_and_name = (row.id, row.name) if row.shown else ()

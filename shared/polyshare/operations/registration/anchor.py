@@ -18,6 +18,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
+from polyshare.catalogue.lists import in_list, one_of
 from polyshare.catalogue.tables import MOVE_ENTRY, assets, stages, transactions, writes
 from polyshare.context import Ports
 from polyshare.errors import Unavailable
@@ -43,9 +44,18 @@ _DONE: Mapping[str, tuple[str, str, str]] = {
 }
 
 
-# Built once: SQLAlchemy takes as long to build a statement as to run it.
 _SIGNED = sa.select(transactions).where(transactions.c.state == "signed").order_by(transactions.c.nonce)
 _IS_SIGNED = sa.select(transactions.c.hash).where(transactions.c.state == "signed").limit(1)
+_ANCHORED_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), assets.c.anchored.is_not(None))
+_WRITTEN_AMONG = sa.select(writes.c.asset).where(in_list(writes.c.asset, "ids"))
+_DONE_AMONG = _WRITTEN_AMONG.where(writes.c.state == "done")
+_REJECTED_AMONG = _WRITTEN_AMONG.where(writes.c.action == "register", writes.c.state == "rejected")
+_SPENT = (
+    sa.select(transactions)
+    .where(one_of(transactions.c.state, ("mined", "failed", "lost")), transactions.c.nonce >= sa.bindparam("nonce"))
+    .where(transactions.c.sender == sa.bindparam("sender"))
+    .order_by(transactions.c.nonce, transactions.c.state == "lost")
+)
 _READY = (
     sa.select(writes)
     .where(writes.c.state == "pending", writes.c.transaction.is_(None), writes.c.row > sa.bindparam("after"))
@@ -291,13 +301,9 @@ class _Signer:
         transactions are sent again first. Transactions of a previous signing key don't count: nonces are per key.
         """
         chain = self._ledger.next_nonce()
-        ours = transactions.c.sender == self._ledger.writer()
+        ours = {"nonce": chain, "sender": self._ledger.writer()}
         with self._ports.catalogue.reading() as connection:
-            missing = connection.execute(
-                sa.select(transactions)
-                .where(transactions.c.state.in_(("mined", "failed", "lost")), transactions.c.nonce >= chain, ours)
-                .order_by(transactions.c.nonce, transactions.c.state == "lost")
-            ).all()
+            missing = connection.execute(_SPENT, ours).all()
         for transaction in missing:
             self._ledger.send(transaction.raw)
         for transaction in missing:
@@ -337,17 +343,16 @@ def _has_work(ports: Ports) -> bool:
 def _ready(connection: sa.Connection, page: int = _PAGE) -> Iterator[Write]:
     """Pending writes whose prerequisites are anchored, oldest first. `page` is the size of the first query."""
     for found, needed in _pending(connection, page):
-        anchored = _among(connection, assets.c.id, needed, assets.c.anchored.is_not(None))
+        anchored = _among(connection, _ANCHORED_AMONG, needed)
         moves = [write.after[0] for write in found if MOVE_ENTRY in write.entry and write.after]
-        anchored |= _among(connection, writes.c.asset, moves, writes.c.state == "done")
+        anchored |= _among(connection, _DONE_AMONG, moves)
         yield from (write for write in found if _prerequisites(write) <= anchored)
 
 
 def _orphans(connection: sa.Connection) -> Iterator[Write]:
     """Pending writes with a prerequisite that the ledger rejected."""
-    is_rejected = (writes.c.action == "register") & (writes.c.state == "rejected")
     for found, needed in _pending(connection, _PAGE):
-        rejected = _among(connection, writes.c.asset, needed, is_rejected)
+        rejected = _among(connection, _REJECTED_AMONG, needed)
         yield from (write for write in found if _prerequisites(write) & rejected)
 
 
@@ -365,13 +370,8 @@ def _prerequisites(write: Write) -> set[str]:
     return {*write.after, write.asset}
 
 
-def _among(
-    connection: sa.Connection, column: sa.Column[str], ids: Sequence[str], condition: sa.ColumnElement[bool]
-) -> set[str]:
-    found: set[str] = set()
-    for start in range(0, len(ids), 1000):  # databases limit the parameters of a statement
-        found.update(connection.scalars(sa.select(column).where(column.in_(ids[start : start + 1000]), condition)))
-    return found
+def _among(connection: sa.Connection, query: sa.Select[str], ids: Sequence[str]) -> set[str]:
+    return set(connection.scalars(query, {"ids": ids})) if ids else set()
 
 
 def _halves_of_failed(connection: sa.Connection) -> list[list[Write]]:

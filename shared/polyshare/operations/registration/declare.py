@@ -43,7 +43,6 @@ from polyshare.operations.uploads.reuse import reusable
 
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
 
-# Built once: SQLAlchemy takes as long to build a statement as to run it.
 _UNDER_KEY = idempotency.c.subject == sa.bindparam("subject"), idempotency.c.key == sa.bindparam("key")
 _FIND_KEY = sa.select(idempotency).where(*_UNDER_KEY)
 _INSERT_KEY = (

@@ -25,7 +25,11 @@ from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.operations.access import note, organisation_of
-from polyshare.operations.evaluation_rule import has_input, reads_evaluation, requested_by
+from polyshare.operations.evaluation_rule import (
+    READABLE_EVALUATION,
+    has_input,
+    requested_by,
+)
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import chosen_translation, newest_translation
@@ -33,7 +37,7 @@ from polyshare.operations.evaluations.training_data import training_data
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
-from polyshare.operations.rule import PARTNER
+from polyshare.operations.rule import PARTNER, caller_values
 from polyshare.translation.translators import GATE
 
 _DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
@@ -55,8 +59,9 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
         request = _request(body, inputs, grant, limits)
         pair = assets.c.kind == Kind.EVALUATION, has_input(translation.id), has_input(dataset.id)
-        is_shown = requested_by(grant.organisation) if grant else reads_evaluation(caller, now)
-        shown = find_assets(connection, sa.select(assets).where(*pair, is_shown, assets.c.record.is_not(None)))
+        is_shown = requested_by(grant.organisation) if grant else READABLE_EVALUATION
+        query = sa.select(assets).where(*pair, is_shown, assets.c.record.is_not(None))
+        shown = find_assets(connection, query, caller_values(caller, now))
         earlier = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*pair)).scalar_one()
     for other in shown:
         if _answers(other, request):
@@ -94,7 +99,7 @@ def _translation(connection: sa.Connection, caller: Caller, body: Evaluate, now:
     if found.kind.noun == "model":
         if found.state not in COMPLETE:
             raise Conflict(f"{body.model} is {found.state}: wait until it is trained, or add --wait")
-        chosen = chosen_translation(connection, caller, found, now)
+        chosen = chosen_translation(connection, caller, found, now).translation
         if chosen is None:  # a version whose alias has a requirement serves its first translation only after this
             chosen = newest_translation(connection, caller, found, now)
         if chosen is None:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import cache
+from typing import Any
 
 import sqlalchemy as sa
 
 from polyshare.api import Evaluate, RegisterModel, Translate
+from polyshare.catalogue.lists import in_list, one_of
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.domain.assets import Action, Kind
 from polyshare.errors import Invalid
@@ -61,8 +64,12 @@ def estimates(connection: sa.Connection, asset: str) -> dict[str, int]:
 
 
 def _estimate(connection: sa.Connection, inputs: Collection[str]) -> dict[str, int]:
+    return sizing.estimate(int(connection.scalar(_expanded_size(), {"inputs": inputs}) or 0))
+
+
+@cache
+def _expanded_size() -> sa.Select[Any]:
     suffixes = (sa.func.lower(files.c.path).endswith(f".{suffix}") for suffix in _UNCOMPRESSED)
     size = sa.case((sa.or_(assets.c.kind != Kind.DATASET, *suffixes), files.c.size), else_=files.c.size * _EXPANSION)
     query = sa.select(sa.func.sum(size)).join_from(files, assets, files.c.asset == assets.c.id)
-    query = query.where(files.c.asset.in_(inputs), files.c.part.in_(("content", "result")))
-    return sizing.estimate(int(connection.scalar(query) or 0))
+    return query.where(in_list(files.c.asset, "inputs"), one_of(files.c.part, ("content", "result")))

@@ -34,7 +34,7 @@ from polyshare.operations.registration.declare import (
     usable_parent,
 )
 from polyshare.operations.registration.environments import pin
-from polyshare.operations.rule import readable
+from polyshare.operations.rule import READABLE, caller_values
 from polyshare.settings import Settings
 
 _MAX_PARAMETERS = 200
@@ -135,7 +135,8 @@ def _check_version(connection: sa.Connection, caller: Caller, reference: str, mo
     if is_address(reference) or "@" in reference or Reference.parse(reference).name is None:
         return
     named = assets.c.organisation == model.organisation, assets.c.name == model.name
-    newest = connection.scalar(sa.select(sa.func.max(assets.c.version)).where(*named, readable(caller, now)))
+    query = sa.select(sa.func.max(assets.c.version)).where(*named, READABLE)
+    newest = connection.scalar(query, caller_values(caller, now))
     if newest != model.version:
         raise Invalid(f"name the version to resume, such as {reference}@{newest} or {reference}@{model.version}")
 

@@ -5,14 +5,22 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, find_asset
+from polyshare.catalogue.lists import one_of
 from polyshare.catalogue.tables import assets, grants
 from polyshare.domain.assets import Caller, Kind, Role, State, Visibility
 from polyshare.errors import Conflict
-from polyshare.operations.rule import readable
+from polyshare.operations.rule import READABLE, caller_values
 
 _NAMED = assets.c.organisation == sa.bindparam("organisation"), assets.c.name == sa.bindparam("name")
 _VERSIONS = sa.select(assets).where(*_NAMED, assets.c.version.is_not(None))
 _LAST = _VERSIONS.order_by(assets.c.version.desc()).limit(1)
+_COUNTS = (assets.c.state != State.FAILED) | assets.c.record.is_not(None)
+_OTHER_KIND = {
+    kind: sa.select(assets.c.kind)
+    .where(*_NAMED, one_of(assets.c.kind, [other for other in Kind if other.noun != kind.noun]), _COUNTS)
+    .limit(1)
+    for kind in Kind
+}
 
 
 def admit_version(
@@ -29,10 +37,7 @@ def admit_version(
     Raises Conflict if the caller can't read the name, or it belongs to another kind of asset.
     """
     last = _check_reader(connection, caller, organisation, name, now)
-    others = [other for other in Kind if other.noun != kind.noun]
-    counts = (assets.c.state != State.FAILED) | assets.c.record.is_not(None)
-    query = sa.select(assets.c.kind).where(*_NAMED, assets.c.kind.in_(others), counts).limit(1)
-    if other := connection.scalar(query, {"organisation": organisation, "name": name}):
+    if other := connection.scalar(_OTHER_KIND[kind], {"organisation": organisation, "name": name}):
         raise Conflict(f"{organisation}/{name} is the name of a {Kind(other).noun}: give this {kind.noun} another name")
     continued = [last]
     if last is not None and (last.erased is not None or last.owner != caller.subject):
@@ -60,10 +65,8 @@ def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, 
     if last is None:
         return None
     if last.visibility == Visibility.PRIVATE or last.erased is not None:
-        shown = sa.case(((assets.c.visibility != Visibility.PRIVATE) | readable(caller, now), 1), else_=0).label(
-            "shown"
-        )
+        shown = sa.case(((assets.c.visibility != Visibility.PRIVATE) | READABLE, 1), else_=0).label("shown")
         best = _VERSIONS.add_columns(shown).order_by(assets.c.erased.is_not(None), shown.desc()).limit(1)
-        if not connection.execute(best, named).one().shown:
+        if not connection.execute(best, named | caller_values(caller, now)).one().shown:
             raise Conflict(f"the name {organisation}/{name} is taken, and you can't read it: choose another name")
     return last

@@ -15,10 +15,10 @@ from polyshare.api import (
     Uploading,
 )
 from polyshare.catalogue.assets import Asset, find_asset
-from polyshare.catalogue.jobs import find_job
+from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.stages import has_translation_stage, was_translated
-from polyshare.catalogue.tables import assets, jobs, parents, stages
+from polyshare.catalogue.tables import assets, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role, State
 from polyshare.domain.channels import PACKAGES
@@ -45,7 +45,7 @@ from polyshare.operations.registration.declare import (
 from polyshare.operations.registration.environments import check_published
 from polyshare.operations.registration.frameworks import detect_stored
 from polyshare.operations.registration.register import progress
-from polyshare.operations.rule import PARTNER, is_offered, readable
+from polyshare.operations.rule import PARTNER, READABLE, caller_values, is_offered
 from polyshare.pickles import versions
 from polyshare.telemetry.tracing import continue_trace
 from polyshare.translation.options import REDUCED, ConversionOptions
@@ -114,7 +114,7 @@ def translate_trained(ports: Ports, asset: str) -> None:
             return
         if was_translated(connection, model.id):
             return
-        job = find_job(connection, sa.select(jobs).where(jobs.c.asset == model.id))
+        job = job_of(connection, model.id)
         assert job is not None
     caller = requester(job, model)
     try:
@@ -159,8 +159,9 @@ def _dataset(connection: sa.Connection, caller: Caller, body: Translate, model: 
         sa.select(assets)
         .join(parents, parents.c.parent == assets.c.id)
         .where(parents.c.asset == model.id, assets.c.kind == Kind.DATASET, parents.c.role != PACKAGES)
-        .where(assets.c.erased.is_(None), readable(caller, now))
+        .where(assets.c.erased.is_(None), READABLE)
         .order_by(parents.c.role != "test", parents.c.position),
+        caller_values(caller, now),
     )
 
 
@@ -180,7 +181,8 @@ def _packages_of_training(connection: sa.Connection, caller: Caller, model: Asse
         sa.select(assets.c.id)
         .join(parents, parents.c.parent == assets.c.id)
         .where(parents.c.asset == model.id, parents.c.role == PACKAGES)
-        .where(assets.c.erased.is_(None), readable(caller, now))
+        .where(assets.c.erased.is_(None), READABLE),
+        caller_values(caller, now),
     )
 
 
@@ -218,9 +220,10 @@ def _options(body: Translate, translator: Translator) -> TranslationOptions:
 def _translations_of(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> Sequence[sa.Row[Any]]:
     """All translations of a model. The column `readable` says whether the caller can read one."""
     return connection.execute(
-        sa.select(assets, readable(caller, now).label("readable"))
+        sa.select(assets, READABLE.label("readable"))
         .join(parents, parents.c.asset == assets.c.id)
-        .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION)
+        .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION),
+        caller_values(caller, now),
     ).all()
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -12,7 +14,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Role
 from polyshare.errors import Forbidden
 from polyshare.operations.access import organisation_of
-from polyshare.operations.rule import governable, readable
+from polyshare.operations.rule import GOVERNABLE, READABLE, caller_values
 from polyshare.operations.storage.open_uploads import open_uploads, uncommitted
 from polyshare.operations.storage.room import stored_bytes
 
@@ -42,19 +44,18 @@ def operator_usage(ports: Ports, organisation: str | None = None) -> Usage:
 
 
 def _of_organisation(connection: sa.Connection, ports: Ports, caller: Caller, organisation: str) -> OrganisationUsage:
-    now = ports.clock.now()
-    is_known = governable(caller, now) | readable(caller, now)
+    values = caller_values(caller, ports.clock.now())
     known = sa.select(assets.c.id, assets.c.name, assets.c.record, assets.c.erased).where(
-        assets.c.organisation == organisation, assets.c.kind != Kind.TRANSLATION, is_known
+        assets.c.organisation == organisation, assets.c.kind != Kind.TRANSLATION, GOVERNABLE | READABLE
     )
     name_of, versions = dict[str, str | None](), Counter[str | None]()
-    for row in connection.execute(known):
+    for row in connection.execute(known, values):
         name_of[row.id] = row.name
         if row.record is not None and row.erased is None:
             versions[row.name] += 1
 
     stored = Counter[str | None]()
-    registered = _bytes_by_asset(connection, known.with_only_columns(assets.c.id))
+    registered = _bytes_by_asset(connection, known.with_only_columns(assets.c.id), values)
     for asset, size in (*registered, *uncommitted(connection, organisation)):
         if asset in name_of:
             stored[name_of[asset]] += size
@@ -76,7 +77,7 @@ def _of_organisation(connection: sa.Connection, ports: Ports, caller: Caller, or
     )
 
 
-def _bytes_by_asset(connection: sa.Connection, ids: sa.Select[str]) -> list[tuple[str, int]]:
+def _bytes_by_asset(connection: sa.Connection, ids: sa.Select[str], values: Mapping[str, Any]) -> list[tuple[str, int]]:
     """The bytes of these assets, with their translations. A blob counts for the oldest: ids are ordered by time."""
     known = ids.cte()
     own = sa.select(files.c.asset, files.c.key, files.c.size).join(known, known.c.id == files.c.asset)
@@ -91,4 +92,4 @@ def _bytes_by_asset(connection: sa.Connection, ids: sa.Select[str]) -> list[tupl
         sa.select(sa.func.min(uses.c.asset).label("asset"), uses.c.size).group_by(uses.c.key, uses.c.size).subquery()
     )
     sums = sa.select(blobs.c.asset, sa.func.sum(blobs.c.size)).group_by(blobs.c.asset)
-    return [(asset, int(size)) for asset, size in connection.execute(sums)]
+    return [(asset, int(size)) for asset, size in connection.execute(sums, values)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import zlib
+from collections.abc import Sequence
 from contextlib import suppress
 from hashlib import sha256
 from itertools import groupby
@@ -20,7 +21,7 @@ from polyshare.domain.assets import Caller
 from polyshare.domain.hashing import SMALLEST_PART, part_range
 from polyshare.domain.manifest import LARGEST_PACK, pack_path
 from polyshare.errors import NotFound, Unavailable
-from polyshare.operations.rule import NOT_ERASED, readable
+from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values
 from polyshare.operations.uploads.blobs import parts_key
 from polyshare.operations.uploads.damage import IS_MARKED
 from polyshare.ports import Bucket
@@ -64,8 +65,7 @@ class EarlierParts:
             ~IS_MARKED,
             files.c.path.in_({pack_path(one.pack) for one in patch.ranges}),
         )
-        with self._ports.catalogue.reading() as connection:
-            keys = {row.path: row.key for row in connection.execute(packs)}
+        keys = {row.path: row.key for row in self._rows(packs)}
         with _COPIES, suppress(NotFound, Unavailable, zlib.error):
             data = bytearray(zlib.decompressobj().decompress(patch.data, size + 1))
             for number, ranges in groupby(patch.ranges, lambda one: one.pack):
@@ -83,8 +83,11 @@ class EarlierParts:
 
     def _earlier(self) -> sa.Select[Any]:
         """The assets that can be copied from."""
-        may_read = readable(self._caller, self._ports.clock.now())
-        return sa.select(assets.c.id).where(assets.c.organisation == self._asset.organisation, NOT_ERASED, may_read)
+        return sa.select(assets.c.id).where(assets.c.organisation == self._asset.organisation, NOT_ERASED, READABLE)
+
+    def _rows(self, query: sa.Select[Any]) -> Sequence[sa.Row[Any]]:
+        with self._ports.catalogue.reading() as connection:
+            return connection.execute(query, caller_values(self._caller, self._ports.clock.now())).all()
 
     def _find(self, path: str) -> dict[str, tuple[str, int, int]]:
         """The parts of the file at this path, or else of the largest files, in the newest version that is readable."""
@@ -101,8 +104,7 @@ class EarlierParts:
             .order_by((files.c.path == path).desc(), files.c.size.desc())
             .limit(_RENAMED)
         )
-        with self._ports.catalogue.reading() as connection:
-            rows = connection.execute(large).all()
+        rows = self._rows(large)
         found = {}
         for row in [row for row in rows if row.path == path] or rows:
             with suppress(NotFound, ValueError):

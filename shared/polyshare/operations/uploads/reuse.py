@@ -15,7 +15,7 @@ from polyshare.domain.assets import Caller, State
 from polyshare.domain.hashing import Digest
 from polyshare.domain.manifest import Manifest, is_pack
 from polyshare.errors import TooLarge
-from polyshare.operations.rule import BY_READER, NOT_ERASED, reader
+from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values
 from polyshare.operations.uploads.blobs import is_of_pack, prefix, upload_of
 from polyshare.operations.uploads.damage import IS_MARKED, Blob, find_damaged, mark
 
@@ -110,13 +110,12 @@ def _shared(
         str(number): (str(digest), str(digest.size), digest.parts_root.hex()) for number, digest in enumerate(wanted)
     }
     keys = {"first_key": f"{organisation}/", "after_keys": f"{organisation}0"}  # as in `blobs.below`
-    values = {"wanted": listed, "organisation": organisation, **keys, **reader(caller, now)}
+    values = {"wanted": listed, "organisation": organisation, **keys, **caller_values(caller, now)}
     return [(wanted[int(number)], key) for number, key in connection.execute(_query(), values)]
 
 
 @cache
 def _query() -> sa.Select[Any]:
-    """Built once: that takes longer than to run it."""
     columns = sa.column("key", sa.String), sa.column("value", sa.JSON)
     row = sa.func.json_each(sa.bindparam("wanted", type_=sa.JSON)).table_valued(*columns, name="wanted").c
     digest, size, parts_root = (row.value[position].as_string() for position in range(3))
@@ -125,7 +124,7 @@ def _query() -> sa.Select[Any]:
         .join(assets, assets.c.id == files.c.asset)
         .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), files.c.parts_root == parts_root)
         .where(files.c.key >= sa.bindparam("first_key"), files.c.key < sa.bindparam("after_keys"))
-        .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, BY_READER, ~IS_MARKED)
+        .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, READABLE, ~IS_MARKED)
         .order_by(files.c.key)
         .limit(1)
     )

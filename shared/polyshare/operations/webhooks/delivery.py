@@ -14,13 +14,13 @@ import sqlalchemy as sa
 
 from polyshare.api import WEBHOOK_EVENTS, WebhookData
 from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.tables import assets, deliveries, webhooks
+from polyshare.catalogue.tables import deliveries, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind
 from polyshare.errors import NotFound
 from polyshare.events import Event
 from polyshare.operations.access import find
-from polyshare.operations.evaluations.views import seen
+from polyshare.operations.evaluations.views import seen_by_id
 from polyshare.operations.rule import models_of
 from polyshare.operations.webhooks import queue
 from polyshare.operations.webhooks.subscribers import WEBHOOKS, disable, drop_queue, is_unconfirmed, subscriber
@@ -133,10 +133,9 @@ def _of_asset(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: 
 
 def _of_evaluation(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> WebhookData | None:
     """Only from the caller's view of it, so that a partner gets no more than the function evaluate shows."""
-    found = seen(connection, caller, [assets.c.id == row.asset], now)
-    if not found:
+    evaluation = seen_by_id(connection, caller, row.asset, now)
+    if evaluation is None:
         return None
-    (evaluation,) = found
     return WebhookData(
         id=evaluation.id,
         ref=evaluation.id,

@@ -15,15 +15,15 @@ from polyshare.catalogue.tables import assets, deliveries, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Kind
 from polyshare.events import WEBHOOK_DUE, Event
-from polyshare.operations.evaluations.views import seen
-from polyshare.operations.rule import BY_READER, models_of, reader
+from polyshare.operations.access import readable_among
+from polyshare.operations.evaluations.views import seen_by_id
+from polyshare.operations.rule import models_of
 from polyshare.operations.webhooks.subscribers import ENABLED, subscriber
 
 _ANCHORED = {  # by the ledger's action. These events wait for it, so that receivers can verify the asset at once.
     "register": {"dataset": assets.c.kind == Kind.DATASET, "imported": assets.c.kind == Kind.IMPORTED_MODEL},
     "result": {state.value: assets.c.state == state for state in COMPLETED_STATE.values()},
 }
-_READABLE = sa.select(assets.c.id).where(assets.c.id.in_(sa.bindparam("ids", expanding=True)), BY_READER)
 _DUE = sa.select(webhooks.c.id).where(
     webhooks.c.paused <= sa.bindparam("now"),
     sa.exists().where(deliveries.c.webhook == webhooks.c.id, deliveries.c.due <= sa.bindparam("now")),
@@ -40,11 +40,11 @@ def announce(
         return
     found = find_assets(connection, sa.select(assets).where(assets.c.id.in_(ids)).order_by(assets.c.id))
     models = models_of(connection, found)
-    concerned = {"ids": [*ids, *(model.id for model in models.values())]}
+    concerned = [*ids, *(model.id for model in models.values())]
 
     @cache
     def readable(subject: str, organisation: str) -> set[str]:
-        return set(connection.scalars(_READABLE, concerned | reader(subscriber(subject, organisation), now)))
+        return readable_among(connection, subscriber(subject, organisation), concerned, now)
 
     def is_wanted(hook: sa.Row[Any], asset: Asset) -> bool:
         if asset.kind == Kind.EVALUATION:
@@ -97,7 +97,8 @@ def _is_wanted(scope: str | None, asset: Asset, named: Asset, readable: set[str]
 
 def _wants_evaluation(connection: sa.Connection, hook: sa.Row[Any], asset: Asset, now: float) -> bool:
     """An evaluation is in the scope of its dataset, and in that of its model."""
-    for found in seen(connection, subscriber(hook.subject, hook.organisation), [assets.c.id == asset.id], now):
-        names = [reference.partition("@")[0] for reference in (found.dataset, found.model or "")]
-        return hook.scope in (None, *names, *(name.partition("/")[0] for name in names))
-    return False
+    found = seen_by_id(connection, subscriber(hook.subject, hook.organisation), asset.id, now)
+    if found is None:
+        return False
+    names = [reference.partition("@")[0] for reference in (found.dataset, found.model or "")]
+    return hook.scope in (None, *names, *(name.partition("/")[0] for name in names))

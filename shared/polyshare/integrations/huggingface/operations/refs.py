@@ -16,7 +16,7 @@ from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.integrations.huggingface.operations.repositories import RevisionNotFound, find_version, tag_of
 from polyshare.operations.access import find_to_govern
 from polyshare.operations.governance.aliases import remove_alias, set_alias
-from polyshare.operations.rule import readable
+from polyshare.operations.rule import READABLE, caller_values
 
 _USABLE = assets.c.state.in_(COMPLETE), assets.c.revoked.is_(None), assets.c.erased.is_(None)
 
@@ -27,16 +27,18 @@ def commits(ports: Ports, caller: Caller, kind: str, name: str, revision: str, l
     if last.version is None:
         return [last] if last.address else []
     query = sa.select(assets).where(assets.c.organisation == last.organisation, assets.c.name == last.name)
-    query = query.where(assets.c.version <= last.version, readable(caller, ports.clock.now()), *_USABLE)
+    query = query.where(assets.c.version <= last.version, READABLE, *_USABLE)
     with ports.catalogue.reading() as connection:
-        return list(find_assets(connection, query.order_by(assets.c.version.desc()).limit(limit)))
+        newest = query.order_by(assets.c.version.desc()).limit(limit)
+        return find_assets(connection, newest, caller_values(caller, ports.clock.now()))
 
 
 def tags(ports: Ports, caller: Caller, asset: Asset) -> dict[str, str]:
     """The commits by tag, for the name of an asset."""
-    query = _current(asset).where(readable(caller, ports.clock.now()), *_USABLE).order_by(aliases.c.alias)
+    query = _current(asset).where(READABLE, *_USABLE).order_by(aliases.c.alias)
     with ports.catalogue.reading() as connection:
-        return {from_alias(alias): address.removeprefix("0x") for alias, address in connection.execute(query)}
+        rows = connection.execute(query, caller_values(caller, ports.clock.now()))
+        return {from_alias(alias): address.removeprefix("0x") for alias, address in rows}
 
 
 def create_tag(ports: Ports, caller: Caller, kind: str, name: str, revision: str, tag: str) -> None:

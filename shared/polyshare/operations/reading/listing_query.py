@@ -1,0 +1,95 @@
+"""The query for a page of assets. It is built once for each kind of search, and gets its values as parameters."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.catalogue import names, search
+from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.tables import assets, field_values, files
+from polyshare.domain.assets import Caller, Kind
+from polyshare.domain.conditions import Condition
+from polyshare.domain.metadata import EXAMPLE, PURPOSE
+from polyshare.operations.reading.overview import View
+from polyshare.operations.rule import ACKNOWLEDGED, CALLER, NOT_ERASED, READABLE, caller_values, ways_to_read
+
+_KEPT_QUERIES = 128
+_ROOT = sa.bindparam("content_root", type_=assets.c.content_root.type)
+_WITH_FILE = sa.select(files.c.asset).where(files.c.digest == sa.bindparam("digest"), files.c.part != "report")
+_BEFORE = sa.tuple_(sa.bindparam("before_time", type_=sa.Double), sa.bindparam("before_id", type_=sa.Text))
+_FILTERS: Mapping[str, sa.ColumnElement[bool]] = {  # each applies if its parameter is given
+    "kind": assets.c.kind == sa.bindparam("kind"),
+    "organisation": assets.c.organisation == sa.bindparam("organisation"),
+    "name": assets.c.name == sa.bindparam("name"),
+    "organisations": in_list(assets.c.organisation, "organisations"),
+    "names": in_list(assets.c.name, "names"),
+    "digest": assets.c.id.in_(_WITH_FILE),
+    "content_root": (assets.c.content_root == _ROOT) | (assets.c.result_root == _ROOT),
+}
+_IS_MARKED_AS_EXAMPLE = sa.exists().where(
+    field_values.c.asset == assets.c.id, field_values.c.name == PURPOSE, field_values.c.text == EXAMPLE
+)
+# A dataset that a client registered for `translate --example`.
+_IS_EXAMPLE = assets.c.name.is_(None) & (assets.c.kind == Kind.DATASET) & _IS_MARKED_AS_EXAMPLE
+
+
+@dataclass(frozen=True, slots=True)
+class Search:
+    """The choices that shape the query."""
+
+    conditions: tuple[Condition, ...]
+    sort: str  # the name of a number, or ""
+    is_ascending: bool
+    view: View
+    with_own_erased: bool
+
+
+def select_page(
+    connection: sa.Connection, caller: Caller, now: float, wanted: Search, filters: Mapping[str, object], count: int
+) -> list[Asset]:
+    """The first `count` readable assets.
+
+    `filters` has parameters of `_FILTERS`, a `text` in the name, and the cursor as `before_time` and `before_id`.
+    """
+    organisations = {f"organisation_{number}": name for number, name in enumerate(sorted(caller.organisations))}
+    query = _query(wanted, frozenset(filters), tuple(organisations), connection.dialect.name)
+    rows = {"start": wanted.view.start, "count": count, "end": wanted.view.start + count}
+    return find_assets(connection, query, {**filters, **organisations, **rows, **caller_values(caller, now)})
+
+
+@lru_cache(_KEPT_QUERIES)
+def _query(wanted: Search, given: frozenset[str], organisations: tuple[str, ...], dialect: str) -> sa.Select[Any]:
+    """Each way to read an asset has a subquery, which can use its own index."""
+    order, conditions = wanted.view.order(), _conditions(wanted, given, dialect)
+    if wanted.sort:
+        number = search.number_of(wanted.sort, dialect)
+        conditions.append(number.is_not(None))
+        order.insert(0, number.asc() if wanted.is_ascending else number.desc())
+    conditions += wanted.view.conditions(conditions)
+    if "before_id" in given:
+        conditions.append(sa.tuple_(assets.c.created, assets.c.id) < _BEFORE)
+    conditions += [READABLE, NOT_ERASED | (assets.c.owner == CALLER) if wanted.with_own_erased else NOT_ERASED]
+
+    ordered = sa.select(assets.c.id).order_by(*order).limit(sa.bindparam("end"))
+    ways = ways_to_read([sa.bindparam(name) for name in organisations])
+    firsts = [ordered.where(way, *conditions).subquery() for way in ways]
+    ids = sa.union(*(sa.select(first.c.id) for first in firsts))
+    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*order)
+    return query.offset(sa.bindparam("start")).limit(sa.bindparam("count"))
+
+
+def _conditions(wanted: Search, given: frozenset[str], dialect: str) -> list[sa.ColumnElement[bool]]:
+    found = [ACKNOWLEDGED, *(condition for parameter, condition in _FILTERS.items() if parameter in given)]
+    if "text" in given:
+        found.append(names.has_text(dialect))
+    found += [search.matches(condition, READABLE, dialect) for condition in wanted.conditions]
+    finds_examples = wanted.conditions or "digest" in given or "content_root" in given
+    if not finds_examples:
+        found.append(~_IS_EXAMPLE)
+    return found
