@@ -7,6 +7,7 @@ import sys
 import time
 
 from tests.guarantees.history import play
+from tests.support import quick_catalogues
 from tests.support.seed import SEED
 
 REPORT_EVERY = 50  # histories; `--first` resumes an interrupted run
@@ -25,7 +26,9 @@ def main():
         return int(bool(outcome.problems))
     begun, failed = time.monotonic(), 0
     seeds = range(options.first, options.first + options.histories)
-    with multiprocessing.get_context("spawn").Pool(options.workers, maxtasksperchild=500) as pool:
+    with multiprocessing.get_context("spawn").Pool(
+        options.workers, quick_catalogues.install, maxtasksperchild=500
+    ) as pool:
         for played, outcome in enumerate(pool.imap(play, seeds), start=1):
             if outcome.problems:
                 failed += 1

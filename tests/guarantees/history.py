@@ -1,5 +1,6 @@
 """One seeded history: random actions of users, operators and devices, with the invariants checked after each."""
 
+import functools
 import logging
 import random
 import tempfile
@@ -12,13 +13,15 @@ from unittest import mock
 import msgspec
 
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests
+from polyshare.sandbox import environment
 from tests.guarantees.devices import MAX_AGE, Device
-from tests.guarantees.registry import ALIAS, ALLOWED, FILES, SECRET_COLUMN, Registry, Translation
+from tests.guarantees.registry import ALIAS, ALLOWED, FILES, SECRET_COLUMN, Registry, Translation, evaluate_once
 from tests.support.vouched_registry import vouched_registry
 from tests.support.world import ADMIN, ALICE, CAROL
 
-STEPS = 30
+LENGTHS = 5, 10, 15, 30  # steps between the first release and the recovery
 _REFUSALS = (Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests)
+_folder_digest = functools.cache(environment.folder_digest)  # the environments don't change during a run
 _NAME = "acme%2Flate"
 _WEIGHTS = {
     "release": 3, "translate": 3, "evaluate": 3, "run_job": 3, "run_jobs": 2, "require": 1, "unrequire": 0.3,
@@ -42,12 +45,14 @@ def play(seed):
         stack.enter_context(mock.patch.object(logging.getLogger("polyshare"), "disabled", True))
         server, profile = stack.enter_context(vouched_registry(folder / "registry"))
         stack.enter_context(mock.patch.object(time, "time", server.clock.now))
+        stack.enter_context(mock.patch.object(environment, "folder_digest", _folder_digest))
+        stack.enter_context(mock.patch("tests.fakes.runner.evaluate", evaluate_once))
         stack.enter_context(mock.patch("tests.fakes.runner.perform", return_value=FILES[True]))
         registry = Registry(server, folder / "registry")
         stack.enter_context(mock.patch("tests.fakes.runner.perform", registry.outputs))
         history = History(random.Random(seed), registry, outcome)
         history.set_up(profile, folder, stack)
-        for _ in range(STEPS):
+        for _ in range(history.chance.choice(LENGTHS)):
             history.step(*history.chance.choices(list(_WEIGHTS), list(_WEIGHTS.values())))
         history.recover()
     return outcome

@@ -1,6 +1,7 @@
 """A registry with the real functions on the fakes of world.py, and the facts that a history has made true in it."""
 
 import copy
+import json
 import shutil
 import sqlite3
 from contextlib import closing
@@ -9,6 +10,7 @@ from dataclasses import dataclass, field
 from polyshare.catalogue.tables import jobs
 from polyshare.errors import NotFound
 from polyshare.operations.reading.status import status
+from tests.fakes.evaluator import evaluate
 from tests.support import scored_models
 from tests.support.world import ADMIN, CAROL
 
@@ -17,6 +19,15 @@ REF = f"{NAME}@{ALIAS}"
 ALLOWED = 2  # evaluations of the partner
 SECRET_COLUMN = "hiv_status"
 FILES = {True: scored_models.translation(), False: scored_models.translation(weight="price")}  # by whether it is good
+_evaluations = {}
+
+
+def evaluate_once(options, inputs):
+    """The real evaluator's result. The same options and bytes are scored only once in a process."""
+    key = json.dumps(options, sort_keys=True), frozenset(inputs.items())
+    if key not in _evaluations:
+        _evaluations[key] = evaluate(options, inputs)
+    return _evaluations[key]
 
 
 @dataclass
