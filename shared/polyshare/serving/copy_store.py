@@ -55,7 +55,7 @@ class CopyStore:
 
     def __init__(self, folder: Path, following: str, cache: Path | None = None) -> None:
         self._folder, self._following = folder, following
-        self.recalls = Recalls((cache or folder) / "recalls")
+        self.recalls = Recalls(cache or folder)
         folder.mkdir(parents=True, exist_ok=True)
         self._lock = filelock.FileLock(folder / "lock", thread_local=False)  # is released with the store
         try:

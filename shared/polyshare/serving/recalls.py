@@ -1,7 +1,8 @@
-"""What a cache knows about revocations. This knowledge only grows, and all processes that use the cache share it."""
+"""The known revocations. This knowledge only grows, and all followers of a user or a cache share it."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -11,27 +12,28 @@ import msgspec
 from polyshare.api import AssetDocument
 from polyshare.client.copies import Policy, Revocation, identify
 from polyshare.disk.private_files import sync, write_private
+from polyshare.disk.state_folder import state_folder
 from polyshare.domain import decoding
 
 
 class Recalls:
-    """A folder with a file for each revoked contract. The file's name decides; its content only explains."""
+    """Folders with a file for each revoked contract. The file's name decides; its content only explains.
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    One folder is in the cache, which may outlast the user's state, as in a container. The other is in that state.
+    """
+
+    def __init__(self, cache: Path) -> None:
+        self._of_cache, self._of_user = cache / "recalls", state_folder() / "serve" / "recalls"
         self._known: dict[str, Revocation] = {}  # also those that the disk had no room for
 
     def add(self, revocations: Mapping[str, Revocation]) -> None:
-        """Raises OSError if another process would not learn of them."""
-        new = {contract.lower(): found for contract, found in revocations.items() if not self._find(contract)}
+        """Raises OSError if another process with this cache would not learn of them."""
+        new = {contract.lower(): self._find(contract) or found for contract, found in revocations.items()}
         self._known |= new
         for contract, revocation in new.items():
-            self.folder.mkdir(exist_ok=True)
-            (self.folder / contract).touch()
-            with suppress(OSError):
-                write_private(self.folder / contract, msgspec.json.encode(revocation))
-            sync(self.folder)
-            sync(self.folder.parent)
+            with suppress(OSError):  # a device need not have a writable state
+                _save(self._of_user / contract, revocation)
+            _save(self._of_cache / contract, revocation)
 
     def check(self, document: AssetDocument, policy: Policy) -> None:
         """Raises Revoked if the policy refuses this checked document, by what is known."""
@@ -42,8 +44,25 @@ class Recalls:
 
     def _find(self, contract: str) -> Revocation | None:
         contract = contract.lower()
-        if contract not in self._known and (path := self.folder / contract).exists():
-            self._known[contract] = Revocation(contract)
-            with suppress(OSError, msgspec.MsgspecError):
-                self._known[contract] = decoding.decode(path.read_bytes(), Revocation)
+        for path in (self._of_cache / contract, self._of_user / contract):
+            if contract not in self._known and os.path.exists(path):  # False without permission too
+                self._known[contract] = _read(path)
         return self._known.get(contract)
+
+
+def _save(path: Path, revocation: Revocation) -> None:
+    if path.exists():
+        return
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.touch()
+    with suppress(OSError):
+        write_private(path, msgspec.json.encode(revocation))
+    sync(path.parent)
+    sync(path.parent.parent)
+
+
+def _read(path: Path) -> Revocation:
+    try:
+        return decoding.decode(path.read_bytes(), Revocation)
+    except (OSError, msgspec.MsgspecError):
+        return Revocation(path.name)
