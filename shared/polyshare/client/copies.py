@@ -22,6 +22,7 @@ from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_documen
 from polyshare.verify.accepted_logs import with_accepted_log
 from polyshare.verify.freshness import check_freshness, with_freshness
 from polyshare.verify.lineage import proven_name
+from polyshare.verify.proof import Rewritten
 from polyshare.verify.report import CheckName
 
 
@@ -67,7 +68,7 @@ class Policy:
         """Raises Revoked if these revocations of a version and of its sources, by contract, forbid its use."""
         for revocation in own.values():
             raise Revoked(
-                f"{name} is revoked: {revocation.reason or 'the registry gives no reason'}", {**sources, **own}
+                f"{name} is revoked: {revocation.reason or 'the reason is not available'}", {**sources, **own}
             )
         if sources and not self.allow_revoked:
             names = ", ".join(source.name for source in sources.values())
@@ -138,16 +139,19 @@ class CopiedRegistry:
         return self.translation(document)
 
     def proven_again(self, copy: Copy) -> Copy:
-        """The copy with the time of a new proof, or unchanged if there is none. Raises Revoked.
+        """The copy with the time of a new proof, or unchanged if there is none.
 
         It needs only the ledger, so a recall also reaches a copy whose asset is erased, or no longer shared.
+        Raises Revoked, and Rewritten if the ledger contradicts an earlier proof.
         """
         files, source = LocalFiles(copy.document, ()), proof_source(self.connection)
         report = verify_document(files, self.trust_root(), source=source, allow_revoked=self.policy.allow_revoked)
         report = with_freshness(report, self.policy.max_age)
         self.policy.refuse_revoked(copy.version, report)
-        if any(check.is_named(CheckName.NEWER_PROOF) for check in report.checks):
+        if problems := [check for check in report.checks if check.is_named(CheckName.NEWER_PROOF)]:
             self._refuse_if_stated_revoked(copy)
+            if problems[0].outcome == Outcome.REFUTED:
+                raise Rewritten(problems[0].detail)
         if report.verdict != "verified" or report.time is None:
             return copy
         return replace(copy, proven_at=max(copy.proven_at, report.time))
@@ -163,7 +167,7 @@ class CopiedRegistry:
         return _copy(folder, report, self.policy)
 
     def translation(self, document: AssetDocument) -> AssetDocument:
-        """A model's translation, or the document itself if it is one. Raises Invalid, or Conflict if there is none."""
+        """A model's translation, or the document itself if it is one. Raises Invalid, Conflict or Revoked."""
         name = identify(document)[0]
         if document.kind == Kind.DATASET.label:
             raise Invalid(f"{name} is a dataset, not a model")
@@ -172,6 +176,9 @@ class CopiedRegistry:
         found = reading.translation_of(self.connection, document)
         if found is None or not queries.status(self.connection, found.id).finished:
             raise Conflict(f"{name} has no ONNX translation yet: run polyshare translate {name} --wait")
+        if found.revoked is not None:
+            revocation = Revocation(f"the translation of {name}", found.revoked.reason)
+            self.policy.refuse(revocation.name, {found.address: revocation}, {})
         return found
 
     def _refuse_if_stated_revoked(self, copy: Copy) -> None:

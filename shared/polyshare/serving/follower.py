@@ -15,6 +15,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Generic, NoReturn, TypeVar
@@ -23,6 +24,7 @@ from polyshare.api import AssetDocument
 from polyshare.client.copies import CopiedRegistry, Copy, Revoked, verified
 from polyshare.errors import Conflict, PolyshareError, Unavailable, Undecided
 from polyshare.serving.copy_store import CopyStore, Kept
+from polyshare.verify.proof import Rewritten
 from polyshare.verify.report import minute
 
 _T = TypeVar("_T")
@@ -168,7 +170,8 @@ class Follower(Generic[_T]):
         copy = verified(self._store.folder_of(kept.id), self._trust_root, self._registry.policy)
         copy = replace(copy, proven_at=max(copy.proven_at, kept.proven_at))
         self._check_known(copy.document)
-        copy = _within(self._patience, partial(self._registry.proven_again, copy)) or copy
+        with suppress(Rewritten):  # the next check reports it
+            copy = _within(self._patience, partial(self._registry.proven_again, copy)) or copy
         return _Prepared(copy, self._prepare(copy))
 
     def _follow(self) -> None:
@@ -193,7 +196,7 @@ class Follower(Generic[_T]):
         try:
             self._check_known(wanted)
         except Revoked as recall:
-            memory = f"The registry no longer says so, but {self._store.recalls.folder} does: use another version"
+            memory = "This machine remembers a recall even if a restore has undone it: use another version"
             raise Revoked(f"{recall}. {memory}") from recall
         return wanted
 
@@ -224,7 +227,8 @@ class Follower(Generic[_T]):
         if kept != self._kept:
             self._store.write(kept)
         self._kept, self._active, self._recall = kept, prepared, None
-        _log.info("using %s", prepared.copy.version, extra={"fields": {"contract": prepared.copy.contract}})
+        fields = {"contract": prepared.copy.contract, "asset": prepared.copy.document.id}
+        _log.info("using %s", prepared.copy.version, extra={"fields": fields})
 
     def _check_known(self, document: AssetDocument) -> None:
         self._store.recalls.check(document, self._registry.policy)

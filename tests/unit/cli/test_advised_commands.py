@@ -182,8 +182,7 @@ def lose_a_move(late, operator, follower, caplog):
     operator.restore(backup)
     caplog.clear()
     assert polled(follower) == "acme/late@2"
-    (warning,) = (message for message in caplog.messages if "REWROTE" in message)
-    return warning
+    return next(message for message in caplog.messages if "REWROTE" in message)
 
 
 # == After a restore ==
@@ -218,6 +217,21 @@ def test_follower_with_a_read_only_file(late, operator, device, polyshare, caplo
     assert polled(follower) == "acme/late@3"
     late.revoke(3)
     assert polled(follower) == "acme/late@1"
+
+
+def test_follower_whose_token_the_restore_lost(late, operator, device, polyshare, caplog, monkeypatch):
+    device()
+    trust = read_only(late.home / "trust.json", operator.trust_root())
+    backup = operator.back_up()
+    monkeypatch.setenv("POLYSHARE_TOKEN", late.world.post("govern", "/tokens", {"name": "d", "role": "reader"}).token)
+    late.move(2)
+    follower = follower_of(late.home / "copies", trust)
+    assert polled(follower) == "acme/late@2"
+    operator.restore(backup)
+    late.revoke(2)
+    polled(follower)
+    polyshare(*advised(next(message for message in caplog.messages if "REWROTE" in message)))
+    assert "acme/late@2 is revoked" in polled(follower)
 
 
 def test_follower_without_a_writable_state(late, operator, device, polyshare, caplog, monkeypatch):

@@ -22,10 +22,19 @@ from tests.support.served_model import REF
 
 
 def follower_of(
-    late, profile=None, *, prepare=lambda copy: copy.version, policy=None, ref=REF, folder=None, onnx=False, **options
+    late,
+    profile=None,
+    *,
+    prepare=lambda copy: copy.version,
+    policy=None,
+    ref=REF,
+    folder=None,
+    cache=None,
+    onnx=False,
+    **options,
 ):
     registry = CopiedRegistry(Connection(profile or late.profile), policy or Policy(), onnx, Silent())
-    store = CopyStore(folder or late.home / "copies", registry.describe(ref), late.home)
+    store = CopyStore(folder or late.home / "copies", registry.describe(ref), cache or late.home)
     store._lock.release()  # as if each follower's process ended before the next one starts
     return Follower(registry, ref, store, prepare, **options)
 
@@ -299,6 +308,26 @@ def test_followers_that_share_a_cache_share_its_recalls(late):
         restarted.start(1)
     with pytest.raises(Unavailable, match="revoked: backdoor"):
         restarted.current()
+
+
+def test_followers_of_one_user_share_their_recalls(late):
+    first, second = (follower_of(late, folder=late.home / name, cache=late.home / name) for name in "ab")
+    assert polled(first) == polled(second) == "acme/late@1"
+    late.revoke(1)
+    first.check_recall()
+    second.tick()
+    with pytest.raises(Unavailable, match="revoked: backdoor"):
+        second.current()
+
+
+def test_revoked_translation_is_named_as_such(late):
+    follower = follower_of(late, onnx=True)
+    assert polled(follower) == "acme/late@1"
+    translation = late.server.call("query_status", "GET", "/acme%2Flate@1").json["translation"]
+    recalled = late.world.govern("revoke", translation, {"reason": "wrong opset"})
+    assert recalled.aliases == [REF]
+    late.world.settle()
+    assert polled(follower) == f"{REF} is not available: the translation of acme/late@1 is revoked: wrong opset"
 
 
 @pytest.mark.parametrize("revoked", ["model", "dataset"])

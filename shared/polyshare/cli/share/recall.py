@@ -94,6 +94,8 @@ def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
     def print_text() -> None:
         echo(f"{style('erased', fg='red', bold=True)} {found.id}")
         _print(found)
+        if found.aliases:
+            warn("servers keep their copies of an erased version: to stop them, revoke it too")
         following(f"polyshare status {found.id}")
 
     out.answer(found, print_text)

@@ -101,9 +101,8 @@ def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: 
     is_guarded = bool(guarded_aliases(connection, model))
     replacements = _replacements(connection, model, now) if is_guarded else []
     if served is None or not is_usable(served):
-        found.append(
-            f"followers of {name} can't use {model.reference}: {_why_unusable(connection, model, served, now)}"
-        )
+        reason = _why_unusable(connection, model, served, now, has_replacement=bool(replacements))
+        found.append(f"followers of {name} can't use {model.reference}: {reason}")
     elif problem := _first_shortfall(connection, caller, Candidate(model, served), [alias], now):
         found.append(f"{name} keeps serving the translation {served.id}, although {problem}")
     if replacements:
@@ -114,11 +113,14 @@ def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: 
     return found
 
 
-def _why_unusable(connection: sa.Connection, model: Asset, served: Asset | None, now: float) -> str:
+def _why_unusable(
+    connection: sa.Connection, model: Asset, served: Asset | None, now: float, *, has_replacement: bool
+) -> str:
     command = f"polyshare translate {model.reference} --wait"
     if served is not None:
         recalled = "erased" if served.erased is not None else "revoked"
-        return f"its ONNX translation was {recalled}. To make another, run: {command}"
+        advice = "" if has_replacement else f". To make another, run: {command}"
+        return f"its ONNX translation was {recalled}{advice}"
     newest = pins.newest_translation(connection, pins.registrant_of(model), model, now)
     state = get_asset(connection, newest).state if newest else None
     if state in (None, State.FAILED):

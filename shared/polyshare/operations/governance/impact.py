@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.api import Descendant, Governed
-from polyshare.catalogue.assets import read_asset
+from polyshare.catalogue.assets import Asset, read_asset
 from polyshare.catalogue.moves import CURRENT_MOVES
 from polyshare.catalogue.tables import aliases, assets, audit, parents
 from polyshare.context import Ports
@@ -15,7 +15,8 @@ from polyshare.operations.evaluation_rule import (
     GOVERNABLE_WITH_EVALUATIONS,
     READABLE_EVALUATION,
 )
-from polyshare.operations.rule import READABLE, caller_values, standing
+from polyshare.operations.evaluations.pins import served_translation
+from polyshare.operations.rule import READABLE, caller_values, models_of, standing
 
 _MOST_LISTED = 1000
 
@@ -33,7 +34,8 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
         rows = connection.execute(query.limit(_MOST_LISTED), values).all()
         seen = standing(connection, caller, [read_asset(row) for row in rows])
         count = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*below)).scalar_one()
-        known_ids = sa.select(assets.c.id).where(affected, known)
+        is_served = assets.c.id.in_(_models_that_serve(connection, asset, now))
+        known_ids = sa.select(assets.c.id).where(affected, known).union(sa.select(assets.c.id).where(is_served, known))
         pointing = connection.execute(CURRENT_MOVES.where(aliases.c.asset.in_(known_ids)), values).all()
         reads = connection.execute(
             sa.select(audit.c.subject, audit.c.detail["organisation"].as_string().label("organisation"))
@@ -61,6 +63,13 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
         fetched_by=sorted({read.organisation for read in reads if read.organisation}),
         fetched_by_users=sorted({read.subject for read in reads if not read.organisation}),
     )
+
+
+def _models_that_serve(connection: sa.Connection, asset: Asset, now: float) -> list[str]:
+    """The id of a translation's model, if its followers get this translation."""
+    model = models_of(connection, [asset]).get(asset.id)
+    served = served_translation(connection, model, now) if model else None
+    return [model.id] if model and served and served.id == asset.id else []
 
 
 def family(asset: str) -> sa.ColumnElement[bool]:

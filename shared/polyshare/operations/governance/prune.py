@@ -118,7 +118,7 @@ def _recent(versions: Sequence[_Version], body: Prune, now: float) -> Iterator[t
     newer_usable = 0
     for one in versions:
         if body.keep is not None and newer_usable < body.keep:
-            yield one.id, "among the newest"
+            yield one.id, "among the newest" if one.is_usable else "unusable, but not older than the newest usable ones"
         if body.older_than is not None and now - one.created <= body.older_than:
             yield one.id, "not old enough"
         newer_usable += one.is_usable

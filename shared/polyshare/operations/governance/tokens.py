@@ -72,7 +72,10 @@ def caller_of(ports: Ports, token: str) -> Caller:
     with ports.catalogue.reading() as connection:
         row = connection.execute(sa.select(tokens).where(tokens.c.digest == _digest(token))).first()
     if row is None or row.expires <= ports.clock.now():
-        raise Unauthenticated("the token was revoked or has expired: create another with polyshare token create")
+        raise Unauthenticated(
+            "the token was revoked or has expired, or a restore has lost it. Somebody who is logged in can create "
+            "another with polyshare token create NAME. Put it in POLYSHARE_TOKEN, and restart this program"
+        )
     return Caller(f"{row.by} ({row.name})", {row.organisation: Role[row.role.upper()]}, is_machine=True)
 
 
