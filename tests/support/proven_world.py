@@ -31,11 +31,11 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry, Manifest, commitment
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.signature import training_root
 from polyshare.ledger.record import Record, asset_address, revocation_digest
 from polyshare.ports import AttestationEntry, Ledger, Register, Result, Revocation
 from polyshare.verify import ProofSource, Report, verify
 from polyshare.verify.attestations import digest
-from polyshare.verify.signature import training_root
 
 ENVIRONMENT = "uv:sklearn@sha256:" + "ab" * 32
 FILES = {"train/a.csv": b"1,2\n", "test/b.csv": b"3,4\n"}

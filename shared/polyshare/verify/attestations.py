@@ -14,8 +14,8 @@ import msgspec
 import rfc8785
 
 from polyshare.api import AssetDocument, Attestation, Repeated
+from polyshare.domain.signature import parse_key, signing_key
 from polyshare.verify.report import Check, CheckName, Outcome
-from polyshare.verify.signature import parse_key, signing_key
 
 MATCH: Final = "MATCH"
 MISMATCH: Final = "MISMATCH"

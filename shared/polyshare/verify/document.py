@@ -21,9 +21,9 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.scores import CLASS
+from polyshare.domain.signature import FIELD, signing_key, statement, training_root
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
-from polyshare.verify.signature import FIELD, signing_key, statement, training_root
 
 DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads

@@ -14,6 +14,7 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.job_request import request_root
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.signature import describe_signer
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.record import FAILED, Record, asset_address, clone_code, result_digest
 from polyshare.ports import AssetState, TrustRoot
@@ -25,7 +26,6 @@ from polyshare.verify.migrated import migration
 from polyshare.verify.proof import ProvenState
 from polyshare.verify.report import Check, CheckName, Outcome
 from polyshare.verify.revocation import check_revocation, check_sources, revocations
-from polyshare.verify.signature import describe_signer
 from polyshare.verify.versions import check_newest
 
 

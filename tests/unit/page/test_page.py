@@ -17,7 +17,7 @@ from polyshare.catalogue.tables import audit
 from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
-from polyshare.verify.signature import statement
+from polyshare.domain.signature import statement
 from tests.fakes.runner import entry_of
 from tests.support.http_world import HttpWorld, Reply
 from tests.support.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files

@@ -15,10 +15,10 @@ import msgspec
 import pytest
 
 from polyshare.client.auth.signing import sign
+from polyshare.domain.signature import NAMESPACE, parse_key, signing_key, statement, training_root
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import statement as attestation_statement
-from polyshare.verify.signature import NAMESPACE, parse_key, signing_key, statement, training_root
 from tests.fakes.ledger import FakeLedger
 from tests.support.attacks import Case
 from tests.support.proven_world import World

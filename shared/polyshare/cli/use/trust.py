@@ -14,11 +14,11 @@ from polyshare.cli.output import Output, echo, fields, following, style, when, w
 from polyshare.cli.use.trust_root import pinned, profile_with, read_trust
 from polyshare.client.profile import profile_path, read_profile, template
 from polyshare.client.proofs.memory import CheckpointMemory
+from polyshare.domain.signature import fingerprint, parse_key
 from polyshare.errors import Conflict, Misconfigured
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ports import Log, TrustRoot
 from polyshare.stack.layout import write_json
-from polyshare.verify.signature import fingerprint, parse_key
 
 KEPT = ("rpc", "signers")  # fields of the profile's ledger that a registry doesn't know
 

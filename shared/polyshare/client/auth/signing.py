@@ -5,8 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from polyshare.domain.signature import NAMESPACE, parse_key
 from polyshare.errors import Misconfigured
-from polyshare.verify.signature import NAMESPACE, parse_key
 
 _SECONDS = 120  # to enter a passphrase, or to touch a token
 

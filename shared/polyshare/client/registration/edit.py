@@ -21,9 +21,9 @@ from polyshare.domain.assets import Visibility, reference_of
 from polyshare.domain.inheritance import Fields
 from polyshare.domain.listing import FileList
 from polyshare.domain.metadata import Scalar
+from polyshare.domain.signature import FIELD
 from polyshare.errors import Conflict, Invalid
 from polyshare.verify.document import files_of, manifest_of
-from polyshare.verify.signature import FIELD
 
 
 def edit(connection: Connection, ref: str, details: Details, progress: Progress) -> api.Registered:

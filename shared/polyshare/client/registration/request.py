@@ -18,8 +18,8 @@ from polyshare.client.registration.next_metadata import note_losses
 from polyshare.disk.folder import LocalSource, manifest_of
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
+from polyshare.domain.signature import FIELD, statement
 from polyshare.errors import Misconfigured
-from polyshare.verify.signature import FIELD, statement
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,10 +24,10 @@ from polyshare.domain.manifest import commitment
 from polyshare.domain.program import check_program
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
+from polyshare.domain.signature import training_root
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
 from polyshare.verify.document import content_of, job_request_of
-from polyshare.verify.signature import training_root
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,11 +19,11 @@ from polyshare.catalogue.tables import MOVE_ENTRY, aliases, assets, writes
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import alias_reference
+from polyshare.domain.signature import signing_key
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.ledger.moves import KIND, move_address, move_record, statement_of
 from polyshare.ledger.record import trust_root
 from polyshare.operations import journal
-from polyshare.verify.signature import signing_key
 
 RECORDED = "alias record"  # a change in the journal: the record of a move that an earlier release made
 

@@ -25,6 +25,7 @@ from polyshare.catalogue.assets import Asset, find_asset, get_asset, move_asset
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.tables import assets, files, jobs, stages, uploads, writes
 from polyshare.context import Ports
+from polyshare.domain import signature
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
 from polyshare.domain.job_request import TRANSLATION_SCHEMA, request_root
 from polyshare.domain.listing import Contents
@@ -44,7 +45,6 @@ from polyshare.operations.uploads.lifecycle import close, collect, missing, put_
 from polyshare.operations.uploads.repair import repair_with
 from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased_blobs
 from polyshare.telemetry.tracing import traceparent
-from polyshare.verify import signature
 
 _CHECK_SECONDS = 20.0  # in one request
 

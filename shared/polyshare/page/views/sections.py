@@ -16,12 +16,12 @@ from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.listing import FileList
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.signature import FIELD, fingerprint
 from polyshare.errors import Invalid, Mismatch, NotFound
 from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.page.views.card import card_html
 from polyshare.page.views.tables import Excerpt, excerpt
 from polyshare.verify.document import facts, files_of, signed_by
-from polyshare.verify.signature import FIELD, fingerprint
 
 IMAGES = {"png": "image/png", "jpg": "image/jpeg", "jpeg": "image/jpeg", "gif": "image/gif", "webp": "image/webp"}
 SOUNDS = {"wav": "audio/wav", "mp3": "audio/mpeg", "ogg": "audio/ogg", "flac": "audio/flac"}

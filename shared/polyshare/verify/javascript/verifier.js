@@ -321,7 +321,7 @@ function checkRecord(document, record) {
 
 const sealedSignature = (document) => (migration(document) ? null : sealedValues(document).signature) // format 1 had no signatures
 
-/** The registrant's SSH signature. See polyshare.verify.signature. */
+/** The registrant's SSH signature. See polyshare.domain.signature. */
 function checkSignature(document, signers) {
   const { values } = readMetadata(document.metadata)
   const { kind, organisation, name, content, request } = document
