@@ -4,13 +4,16 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.ledger import artifacts
-from polyshare.operations.reading.prove import contract, proof, trust
-from polyshare.operations.reading.prove import records as all_records
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query, documented
-from polyshare.web.route import Answer, Call, Route
+from polyshare.starting import lasting_imports
+
+with lasting_imports():
+    from polyshare import api
+    from polyshare.ledger import artifacts
+    from polyshare.operations.reading.prove import contract, proof, trust
+    from polyshare.operations.reading.prove import records as all_records
+    from polyshare.web.function import ApiFunction
+    from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query, documented
+    from polyshare.web.route import Answer, Call, Route
 
 
 class ProofQuery(Query, frozen=True):

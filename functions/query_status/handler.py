@@ -5,12 +5,15 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.operations.reading.status import queue, status
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import LARGEST_INTEGER, Query, Wait
-from polyshare.web.route import Answer, Call, Route
-from polyshare.web.threads import in_thread
+from polyshare.starting import lasting_imports
+
+with lasting_imports():
+    from polyshare import api
+    from polyshare.operations.reading.status import queue, status
+    from polyshare.web.function import ApiFunction
+    from polyshare.web.query import LARGEST_INTEGER, Query, Wait
+    from polyshare.web.route import Answer, Call, Route
+    from polyshare.web.threads import in_thread
 
 _POLL_SECONDS = 0.2
 _NO_CURSOR = -1

@@ -1,12 +1,15 @@
 """sweep: finishes work that a crash or a lost event interrupted."""
 
-from polyshare.context import Ports
-from polyshare.events import SWEEP_DUE, Event
-from polyshare.operations.inbox.drops import forward
-from polyshare.operations.recovery.sweep import send_again
-from polyshare.operations.recovery.sweep import sweep as run
-from polyshare.store.notifications import keys
-from polyshare.web.function import TimerFunction
+from polyshare.starting import lasting_imports
+
+with lasting_imports():
+    from polyshare.context import Ports
+    from polyshare.events import SWEEP_DUE, Event
+    from polyshare.operations.inbox.drops import forward
+    from polyshare.operations.recovery.sweep import send_again
+    from polyshare.operations.recovery.sweep import sweep as run
+    from polyshare.store.notifications import keys
+    from polyshare.web.function import TimerFunction
 
 
 def due(ports: Ports, event: Event) -> None:

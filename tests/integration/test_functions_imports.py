@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from polyshare.web import FUNCTIONS
+from tests.bench.functions import USER_FACING
 from tests.support.http_world import EVENT_TOKEN, FOLDER
 
 pytestmark = pytest.mark.slow
@@ -25,12 +26,15 @@ NEVER = {
     *("onnx", "onnxruntime", "skl2onnx", "sklearn", "torch", "tensorflow", "jax", "numpy", "skops", "pandas"),
     *("kubernetes", "argo_workflows", "hera", "rich", "pytest", "hypothesis", "moto"),
 }
+# The verifier and the runner's side of jobs, which would slow the start of the functions that users wait for.
+RARELY_NEEDED = {"polyshare.verify", "polyshare.jobs.contract"}
 # Creates the application as functions-framework does, sends it the requests, and prints answers and imported modules.
 PROGRAM = """
-import asyncio, json, os, sys
+import asyncio, gc, json, os, sys
 from functions_framework.aio import create_asgi_app
 app = create_asgi_app()
-started = sorted({name.partition(".")[0] for name in sys.modules})
+started = sorted(sys.modules)
+collector = {"enabled": gc.isenabled(), "frozen": gc.get_freeze_count(), "tracked": len(gc.get_objects())}
 
 async def ask(method, path, headers, body):
     answer, sent = {"body": b""}, iter([body])
@@ -45,8 +49,8 @@ async def ask(method, path, headers, body):
     return answer["status"], answer["body"].decode()
 
 answers = [asyncio.run(ask(m, p, h, b.encode())) for m, p, h, b in json.loads(sys.argv[1])]
-used = sorted({name.partition(".")[0] for name in sys.modules})
-print(json.dumps({"started": started, "used": used, "answers": answers}))
+used = sorted(sys.modules)
+print(json.dumps({"started": started, "used": used, "answers": answers, "collector": collector}))
 """
 
 
@@ -103,6 +107,12 @@ def test_a_function_serves_without_forbidden_imports(function: str, tmp_path: Pa
     assert not used & NEVER
     assert not used & LEDGER_LIBRARIES
     assert not {"boto3", "botocore"} & set(answer["started"])
+    assert "opentelemetry.sdk" not in used  # there is no collector
+    if function in USER_FACING:
+        assert not used & RARELY_NEEDED
+    collector = answer["collector"]
+    assert collector["enabled"]
+    assert collector["tracked"] < collector["frozen"] / 10  # the handler's imports are in lasting_imports
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,8 @@ from polyshare.domain.metadata import Scalar
 TRAINING_SCHEMA: Final = "polyshare/training/1"
 TRANSLATION_SCHEMA: Final = "polyshare/translation/1"
 EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
+# The `contract` of new trainings. In 1, a source was read-only, started in the home folder and got only `train`.
+CONTRACT_REVISION: Final = 2
 
 
 class _Source(TypedDict, total=False):

@@ -18,6 +18,7 @@ from typing import Any
 
 from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
+from polyshare.domain.saved import CHECKPOINTS_FOLDER
 from polyshare.errors import Invalid
 from polyshare.jobs.launcher import install
 from polyshare.sandbox.limits import Limits
@@ -25,10 +26,9 @@ from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared,
 from polyshare.sandbox.supervision import scratch
 
 ROOT = "/opt/ml"
-MODEL, OUTPUT_DATA, CHECKPOINTS = f"{ROOT}/model", f"{ROOT}/output/data", f"{ROOT}/checkpoints"
+MODEL, OUTPUT_DATA, CHECKPOINTS = f"{ROOT}/model", f"{ROOT}/output/data", CHECKPOINTS_FOLDER
 GRACE_SECONDS = 30  # between SIGTERM and the kill
 DEFAULT_PROGRAM = "train.py"
-REVISION = 2  # in a training's request. In 1, a source was read-only, started in the home folder and got only `train`
 _LAUNCHER = "/opt/polyshare/launcher"
 _LAUNCH = "import runpy, sys; sys.path.append('/opt/polyshare'); runpy.run_module('launcher', run_name='__main__')"
 _CHANNEL = re.compile(r"[A-Za-z0-9_-]{1,64}")
@@ -91,7 +91,7 @@ class Invocation:
 
     parameters: Mapping[str, Any] = field(default_factory=dict)
     program: str | None = None
-    revision: int = 1  # see REVISION
+    revision: int = 1  # see job_request.CONTRACT_REVISION
 
 
 def training(

@@ -7,14 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from polyshare.api import JobDocument
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Status
-from polyshare.translation import footprint
+
+if TYPE_CHECKING:
+    from polyshare.sandbox.run import Finished, Status
 
 OPTIONS = {
     "wall_seconds": "--time",
@@ -97,6 +98,8 @@ def fit(
 
 def check_translation(document: JobDocument, capacity: Capacity | None, limits: Limits) -> None:
     """Raises Invalid if the model is too large for the machine or the limits. Only the list of its files is used."""
+    from polyshare.translation import footprint  # late: the functions use this module too, but don't call this
+
     sizes = {item["path"]: item["size"] for item in document.channels.get("model", [])}
     options = document.translate or {}
     need = footprint.of(sizes, options.get("file"), options.get("dtype"))
@@ -108,7 +111,7 @@ def check_translation(document: JobDocument, capacity: Capacity | None, limits: 
         if there and in_all > there:
             raise Invalid(f"{start} {show_bytes(in_all)} of {kind}; the runner's machine has {show_bytes(there)}")
         if each > limit:
-            more = advice(cast(Status, kind), document, limits)
+            more = advice(cast("Status", kind), document, limits)
             raise Invalid(f"{start} {show_bytes(each)} of {kind}; the limit is {show_bytes(limit)}. {more}")
 
 

@@ -1,6 +1,6 @@
 """Export traces and metrics over OTLP/HTTP if the standard OTEL_* variables set a collector.
 
-Without a collector, spans only give their ids to events, jobs and log lines.
+Without a collector, spans only give their ids to events, jobs and log lines. That needs no SDK, so it is imported late.
 """
 
 from __future__ import annotations
@@ -8,12 +8,15 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
 
-from opentelemetry.sdk.resources import Resource
-from opentelemetry.sdk.trace import TracerProvider
-from opentelemetry.trace import Span, SpanKind
+from opentelemetry.trace import NoOpTracer, Span, SpanKind, Tracer
 
 from polyshare.telemetry import tracing
+
+if TYPE_CHECKING:
+    from opentelemetry.sdk.resources import Resource
+    from opentelemetry.sdk.trace import TracerProvider
 
 _SECONDS = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 120.0)
 _ENTRIES = (1, 2, 5, 10, 20, 50, 100, 200, 500)
@@ -37,11 +40,13 @@ class Telemetry:
     """The spans and metrics of a process."""
 
     def __init__(self, environ: Mapping[str, str] = {}) -> None:
-        self._spans = TracerProvider(resource=_resource(environ), shutdown_on_exit=False)
-        self.tracer = self._spans.get_tracer("polyshare")
+        self._environ = environ
+        self.tracer: Tracer = NoOpTracer()
+        self.records_spans = False
         self.instruments: dict[str, Callable[[float, Mapping[str, str | float]], None]] = {}  # if metrics are exported
-        self._closing: list[Callable[[], object]] = [self._spans.shutdown]
-        self.records_spans = "OTEL_TRACES_SAMPLER" in environ  # its decision is passed on, also without an export
+        self._closing: list[Callable[[], object]] = []
+        if "OTEL_TRACES_SAMPLER" in environ:  # its decision is passed on, also without an export
+            self._record_spans()
         try:
             if _is_exported(environ, "TRACES"):
                 self._export_spans()
@@ -72,19 +77,28 @@ class Telemetry:
         closing.start()
         closing.join(_CLOSE_SECONDS)
 
+    def _record_spans(self) -> TracerProvider:
+        """Start all spans with a new provider, and return it."""
+        from opentelemetry.sdk.trace import TracerProvider
+
+        provider = TracerProvider(resource=_resource(self._environ), shutdown_on_exit=False)
+        self._closing.append(provider.shutdown)
+        self.tracer = provider.get_tracer("polyshare")
+        self.records_spans = True
+        return provider
+
     def _export_spans(self) -> None:
         from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
         from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
-        self._spans.add_span_processor(BatchSpanProcessor(OTLPSpanExporter()))
-        self.records_spans = True
+        self._record_spans().add_span_processor(BatchSpanProcessor(OTLPSpanExporter()))
 
     def _export_metrics(self) -> None:
         from opentelemetry.exporter.otlp.proto.http.metric_exporter import OTLPMetricExporter
         from opentelemetry.sdk.metrics import MeterProvider
         from opentelemetry.sdk.metrics.export import PeriodicExportingMetricReader
 
-        provider = MeterProvider([PeriodicExportingMetricReader(OTLPMetricExporter())], self._spans.resource)
+        provider = MeterProvider([PeriodicExportingMetricReader(OTLPMetricExporter())], _resource(self._environ))
         self._closing.append(provider.shutdown)
         meter = provider.get_meter("polyshare")
         for name, (unit, description) in COUNTERS.items():
@@ -112,6 +126,8 @@ def _is_exported(environ: Mapping[str, str], signal: str) -> bool:
 
 def _resource(environ: Mapping[str, str]) -> Resource:
     """The service name is the function's, unless the variables set one."""
+    from opentelemetry.sdk.resources import Resource
+
     named = "service.name=" in environ.get("OTEL_RESOURCE_ATTRIBUTES", "") or "OTEL_SERVICE_NAME" in environ
     function = environ.get("FUNCTION_TARGET", "")
     attributes = {"faas.name": function} if function else {}

@@ -15,13 +15,16 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-import uvicorn
-from functions_framework.aio import create_asgi_app
+from polyshare.starting import lasting_imports
 
-from polyshare import bootstrap
-from polyshare.errors import Misconfigured, PolyshareError
-from polyshare.telemetry import logs
-from polyshare.web.connection import LimitedProtocol
+with lasting_imports():
+    import uvicorn
+    from functions_framework.aio import create_asgi_app
+
+    from polyshare import bootstrap
+    from polyshare.errors import Misconfigured, PolyshareError
+    from polyshare.telemetry import logs
+    from polyshare.web.connection import LimitedProtocol
 
 _SHUTDOWN_SECONDS = 25  # for requests in flight: by default, Kubernetes kills a container after 30
 

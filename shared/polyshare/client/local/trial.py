@@ -18,6 +18,7 @@ from polyshare.client.registration.training_packages import replace_packages
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
 from polyshare.domain.channels import PACKAGES, check_channels
+from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.domain.log_tail import LogFollower
 from polyshare.domain.saved import SAVED
 from polyshare.errors import Conflict, Invalid
@@ -139,7 +140,7 @@ def _document(request: RegisterModel, job: LocalJob) -> JobDocument:
         organisation="",
         deadline=0,
         program=request.program if has_code else None,
-        contract=contract.REVISION,
+        contract=CONTRACT_REVISION,
         parameters=request.parameters,
         limits={name: value for name, value in chosen.items() if value is not None},
         estimates=estimates,

@@ -25,13 +25,14 @@ from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.ledger.record import MOST_ATTESTATIONS
 from polyshare.operations import journal
 from polyshare.operations.access import find, note, organisation_of
-from polyshare.verify.attestations import digest, signed_by
 
 _MOST_OF_ONE = 20  # per organisation and asset
 
 
 def attest(ports: Ports, caller: Caller, reference: str, body: Attest) -> Attestation:
     """Record a statement. The same one again returns the first. Raises Invalid, Mismatch, Conflict, Erased."""
+    from polyshare.verify.attestations import signed_by  # late: the function's other routes need no verifier
+
     organisation = organisation_of(caller, body.organisation, role=Role.READER)
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
@@ -122,6 +123,8 @@ def _essence(made: Attestation) -> tuple[object, ...]:
 
 
 def _queue(connection: sa.Connection, ports: Ports, asset: str, number: int, made: Attestation) -> None:
+    from polyshare.verify.attestations import digest
+
     connection.execute(
         writes.insert().values(
             asset=asset,

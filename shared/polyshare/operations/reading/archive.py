@@ -17,11 +17,11 @@ from polyshare.operations.reading import content
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.status import status
-from polyshare.verify.versions import outcome_nodes
 
 
 def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetDocument, int, Iterator[bytes]]:
     """The document, and the archive's size and pieces. Raises as `open_content`, and Unavailable until it is ready."""
+    from polyshare.verify.versions import outcome_nodes  # late: the function's other routes need no verifier
 
     def result_of(version: str) -> RelativeResult | None:
         try:

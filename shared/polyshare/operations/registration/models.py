@@ -17,13 +17,12 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
 from polyshare.domain.channels import check_channels
-from polyshare.domain.job_request import TRAINING_SCHEMA, GpuChoice, TrainingCode, TrainingRequest
+from polyshare.domain.job_request import CONTRACT_REVISION, TRAINING_SCHEMA, GpuChoice, TrainingCode, TrainingRequest
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_program
-from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
+from polyshare.domain.saved import CHECKPOINTS_FOLDER, RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Invalid, PolyshareError
-from polyshare.jobs.contract import CHECKPOINTS, REVISION
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
     Declaration,
@@ -58,7 +57,9 @@ def register_model(
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
     environment = pin(ports, caller, body.image)
-    code: TrainingCode = {"program": body.program, "contract": REVISION} if source.entries else {"program": None}
+    code: TrainingCode = {"program": None}
+    if source.entries:
+        code = {"program": body.program, "contract": CONTRACT_REVISION}
     request: TrainingRequest = {
         "schema": TRAINING_SCHEMA,
         "environment": environment,
@@ -126,7 +127,9 @@ def _resumed(connection: sa.Connection, caller: Caller, reference: str, now: flo
         raise Conflict(f"{reference} is {model.state}: it can be resumed when it has ended")
     saved = files.c.asset == model.id, files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)
     if not connection.scalar(sa.select(sa.exists().where(*saved))):
-        raise Conflict(f"{reference} left no checkpoints in {CHECKPOINTS}: train it anew, with --like {reference}")
+        raise Conflict(
+            f"{reference} left no checkpoints in {CHECKPOINTS_FOLDER}: train it anew, with --like {reference}"
+        )
     return model
 
 
