@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-CHECKPOINTS_FOLDER = "/opt/ml/checkpoints"  # as the training sees it
-
 SAVED = "saved/"
 SAVED_MODEL = SAVED + "model/"  # only of a training that failed
 SAVED_OUTPUT = SAVED + "output/"

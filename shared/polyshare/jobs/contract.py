@@ -18,7 +18,6 @@ from typing import Any
 
 from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
-from polyshare.domain.saved import CHECKPOINTS_FOLDER
 from polyshare.errors import Invalid
 from polyshare.jobs.launcher import install
 from polyshare.sandbox.limits import Limits
@@ -26,7 +25,7 @@ from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared,
 from polyshare.sandbox.supervision import scratch
 
 ROOT = "/opt/ml"
-MODEL, OUTPUT_DATA, CHECKPOINTS = f"{ROOT}/model", f"{ROOT}/output/data", CHECKPOINTS_FOLDER
+MODEL, OUTPUT_DATA, CHECKPOINTS = f"{ROOT}/model", f"{ROOT}/output/data", f"{ROOT}/checkpoints"
 GRACE_SECONDS = 30  # between SIGTERM and the kill
 DEFAULT_PROGRAM = "train.py"
 _LAUNCHER = "/opt/polyshare/launcher"

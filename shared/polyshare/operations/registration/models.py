@@ -21,7 +21,7 @@ from polyshare.domain.job_request import CONTRACT_REVISION, TRAINING_SCHEMA, Gpu
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_program
-from polyshare.domain.saved import CHECKPOINTS_FOLDER, RESUMED, SAVED_CHECKPOINTS
+from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import (
@@ -127,9 +127,9 @@ def _resumed(connection: sa.Connection, caller: Caller, reference: str, now: flo
         raise Conflict(f"{reference} is {model.state}: it can be resumed when it has ended")
     saved = files.c.asset == model.id, files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)
     if not connection.scalar(sa.select(sa.exists().where(*saved))):
-        raise Conflict(
-            f"{reference} left no checkpoints in {CHECKPOINTS_FOLDER}: train it anew, with --like {reference}"
-        )
+        from polyshare.jobs.contract import CHECKPOINTS  # late: that module would slow the function's start
+
+        raise Conflict(f"{reference} left no checkpoints in {CHECKPOINTS}: train it anew, with --like {reference}")
     return model
 
 
