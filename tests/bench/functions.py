@@ -1,29 +1,17 @@
-"""The cost of a function: CPU time until it can serve, and CPU and wall time per request.
+"""The CPU time of a function's start, against that of importing functions_framework.
 
-Start: a process that imports functions-framework's ASGI mode and makes the application of one function, as its
-container does, against one that only imports functions_framework. Requests: `query_status` of an asset in SQLite with a
-token, under uvicorn, against a bare ASGI application under uvicorn that answers the same bytes; one client each, over
-one connection, requests one after the other.
+A start imports functions-framework's ASGI mode and makes the application of one function, as its container does.
 """
 
 from __future__ import annotations
 
-import http.client
-import json
-import os
-import socket
-import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from pathlib import Path
 
-import psutil
-
-from polyshare.stack.listening import HOST
 from tests.bench.measure import Row, cost, median, python, row
-from tests.support.paths import ROOT
+from tests.bench.stack import function_environ
+from tests.support.http_world import HttpWorld
 
 USER_FACING = (
     "query_status",
@@ -36,8 +24,7 @@ USER_FACING = (
     "translate",
     "complete_job",
 )
-_ROUNDS = 3
-_WARM, _REQUESTS = 50, 500
+_ROUNDS = 5
 _FRAMEWORK = "import functions_framework"
 # One request, without any output.
 _FIRST_ANSWER = """
@@ -60,8 +47,7 @@ _FUNCTION = (
 
 
 def run() -> list[Row]:
-    """Rows of the table: milliseconds of CPU for starts and requests, requests a second."""
-    return [*_starts(), *_requests()]
+    return [*_starts(), _first_answer()]
 
 
 def _starts() -> list[Row]:
@@ -77,96 +63,22 @@ def _starts() -> list[Row]:
             f"start of {name} until it serves, CPU ms (peer: import functions_framework)",
             (median(taken[name]) - bare) * 1000,
             framework * 1000,
-            "≤ 4",
+            "<= 2.5",
         )
         for name in USER_FACING
     ]
 
 
-def _requests() -> list[Row]:
+def _first_answer() -> Row:
     with tempfile.TemporaryDirectory() as folder:
-        prepared = json.loads(
-            subprocess.run(
-                [sys.executable, "-m", "tests.bench.functions_served", folder],
-                cwd=ROOT,
-                check=True,
-                capture_output=True,
-                text=True,
-                timeout=120,
-            ).stdout
-        )
-        bare_start, framework, first = (
-            [cost(python("-c", program), prepared["environ"]).cpu for _ in range(_ROUNDS)]
-            for program in ("pass", _FRAMEWORK, _FIRST_ANSWER.format(path=prepared["path"], token=prepared["token"]))
-        )
-        ours, peer = [], []
-        with (
-            _served("tests.bench.functions_served:function", prepared["environ"]) as function,
-            _served("tests.bench.functions_served:Bare", {"BARE_ANSWER": prepared["answer"]}) as bare,
-        ):
-            for _ in range(_ROUNDS):
-                ours.append(_ask(*function, prepared["path"], prepared["token"]))
-                peer.append(_ask(*bare, prepared["path"], prepared["token"]))
-    rate, bare_rate = median(r for r, _ in ours), median(r for r, _ in peer)
-    cpu, bare_cpu = median(c for _, c in ours), median(c for _, c in peer)
-    start = median(bare_start)
-    return [
-        row(
-            "start of query_status until its first answer, CPU ms (peer: import functions_framework)",
-            (median(first) - start) * 1000,
-            (median(framework) - start) * 1000,
-            "reported",
-        ),
-        row("query_status, requests a second (peer: a bare ASGI application)", rate, bare_rate, "reported"),
-        row("query_status, CPU ms a request (peer: a bare ASGI application)", cpu * 1000, bare_cpu * 1000, "reported"),
-    ]
-
-
-@contextmanager
-def _served(application: str, environ: dict[str, str]) -> Iterator[tuple[psutil.Process, int]]:
-    with socket.socket() as listener:
-        listener.bind((HOST, 0))
-        port = listener.getsockname()[1]
-    command = [sys.executable, "-m", "uvicorn", "--factory", application, "--host", HOST, "--port", str(port)]
-    with subprocess.Popen(
-        [*command, "--log-level", "error", "--no-access-log"], cwd=ROOT, env={**os.environ, **environ}
-    ) as process:
-        try:
-            deadline = time.monotonic() + 60
-            while True:
-                try:
-                    connection = http.client.HTTPConnection(HOST, port, timeout=5)
-                    connection.request("GET", "/healthz")
-                    connection.getresponse().read()
-                    break
-                except OSError:
-                    if process.poll() is not None or time.monotonic() > deadline:
-                        raise
-                    time.sleep(0.05)
-            yield psutil.Process(process.pid), port
-        finally:
-            process.terminate()
-
-
-def _ask(process: psutil.Process, port: int, path: str, token: str) -> tuple[float, float]:
-    """Requests per second, and the server's CPU seconds per request."""
-    connection = http.client.HTTPConnection(HOST, port, timeout=10)
-
-    def ask(count: int) -> None:
-        for _ in range(count):
-            connection.request("GET", path, headers={"authorization": f"Bearer {token}"})
-            answer = connection.getresponse()
-            if answer.read() == b"" or answer.status != 200:
-                raise RuntimeError(f"{path} was answered {answer.status}")
-
-    ask(_WARM)
-    before, began = sum(process.cpu_times()[:2]), time.perf_counter()
-    ask(_REQUESTS)
-    wall, used = time.perf_counter() - began, sum(process.cpu_times()[:2]) - before
-    connection.close()
-    return _REQUESTS / wall, used / _REQUESTS
-
-
-if __name__ == "__main__":
-    for shown in run():
-        print(json.dumps(shown, ensure_ascii=False))
+        http = HttpWorld(Path(folder))
+        http.clock.time = time.time()
+        dataset = http.world.dataset(name="digits")
+        http.world.settle()
+        environ = function_environ(Path(folder), http.world.ports.settings.trust_root)
+        environ["POLYSHARE_DATABASE"] = http.world.ports.settings.database
+        programs = "pass", _FRAMEWORK, _FIRST_ANSWER.format(path=f"/{dataset.id}", token=http.token())
+        rounds = [[cost(python("-c", program), environ).cpu for program in programs] for _ in range(_ROUNDS)]
+    bare, framework, first = map(median, zip(*rounds, strict=True))
+    what = "start of query_status until its first answer, CPU ms (peer: import functions_framework)"
+    return row(what, (first - bare) * 1000, (framework - bare) * 1000, "reported")

@@ -1,61 +1,50 @@
-"""The web page with 50 people at once on a catalogue of 100,000 assets."""
+"""The web page with 50 people at once on a catalogue of 100,000 assets.
+
+`python -m tests.bench.pages ASSETS` uses another size.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import random
 import re
+import sys
 import time
 from urllib.parse import unquote
 
 import httpx
-import sqlalchemy as sa
 
-from polyshare.catalogue.tables import assets
+from tests.bench.large_catalogue import copy_assets, grow
 from tests.bench.measure import Row, percentile, row
-from tests.bench.stack import Stack, stack
+from tests.bench.stack import stack
 
 ASSETS, PEOPLE, SECONDS = 100_000, 50, 20.0
 PAUSE = 1.0, 3.0  # seconds between two pages of one person
 
 
-def run() -> list[Row]:
+def run(count: int = ASSETS) -> list[Row]:
     with stack() as running, running.client() as client:
         data = running.layout.data / "data.csv"
         data.write_text("x,y\n1,2\n")
-        first = client.add_dataset(data, name="first", metadata={"licence": "MIT"})
-        fill(running, first.id)
+        first = client.add_dataset(data, name="asset", metadata={"licence": "MIT"})
+        grow(f"sqlite:///{running.layout.database}", copy_assets, [first.id], range(1, count))
         link = re.sub(r"//\w+\.localhost", "//127.0.0.1", client.web_link())
         pages = {
             "the catalogue": ["/"],
-            "a search by name": [f"/?q=asset-{number}" for number in range(0, ASSETS, 997)],
+            "a search by name": [f"/?q=asset-{number}" for number in range(0, count, 997)],
             "a search that finds nothing": ["/?q=nothing-has-this-name"],
             "an asset": [f"/assets/{first.id}"],
         }
         cold, times = asyncio.run(_browse(link, pages))
     return [row("the first page with a preview after a start, s", cold, None, "reported")] + [
         row(
-            f"{what} of {ASSETS:,} assets, for {PEOPLE} people at once: 95% within, s",
+            f"{what} of {count:,} assets, for {PEOPLE} people at once: 95% within, s",
             percentile(found, 0.95),
             None,
             "ours <= 0.3",
         )
         for what, found in times.items()
     ]
-
-
-def fill(running: Stack, like: str) -> None:
-    """Copy an asset's row under other names."""
-    others = {"id": "lower(hex(randomblob(16)))", "name": "'asset-' || value", "created": "created - value"}
-    names = [column.name for column in assets.c]
-    chosen = ", ".join(others.get(name, name) for name in names)
-    numbers = "WITH RECURSIVE number(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM number WHERE value < :count)"
-    rows = f"SELECT {chosen} FROM assets, number WHERE id = :like"
-    engine = sa.create_engine(f"sqlite:///{running.layout.database}")
-    with engine.begin() as connection:
-        values = {"count": ASSETS, "like": like}
-        connection.execute(sa.text(f"{numbers} INSERT INTO assets ({', '.join(names)}) {rows}"), values)
-    engine.dispose()
 
 
 async def _browse(link: str, pages: dict[str, list[str]]) -> tuple[float, dict[str, list[float]]]:
@@ -79,3 +68,8 @@ async def _browse(link: str, pages: dict[str, list[str]]) -> tuple[float, dict[s
 
         await asyncio.gather(*map(person, range(PEOPLE)))
     return first.raise_for_status().elapsed.total_seconds(), times
+
+
+if __name__ == "__main__":
+    for result in run(int(sys.argv[1])):
+        print(*result.values(), sep="\t")

@@ -54,7 +54,7 @@ def run() -> list[Row]:
     total = median(sum(taken.values()) for taken in ours)
     stages = [row(f"including {name}, s", median(taken[name] for taken in ours), None, "reported") for name in ours[0]]
     return [
-        row("dataset to verified ONNX, s (peer: a bare script)", total, median(bare), "reported"),
+        row("dataset to verified ONNX, s (peer: a bare script)", total, median(bare), "<= 1.5"),
         row("overhead over the bare script, s", total - median(bare), None, "reported"),
         *stages,
     ]

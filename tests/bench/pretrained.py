@@ -58,7 +58,7 @@ def _rows(title: str, name: str, bare: str) -> list[Row]:
     figures = [median(values) for values in zip(*rounds, strict=True)]
     return [
         row(f"translating {title}, s (peer: its bare exporter)", *figures[:2], "<= 2"),
-        row("… peak memory, MiB (peer: the same)", *figures[2:], "<= 2"),
+        row(f"translating {title}, peak MiB (peer: its bare exporter)", *figures[2:], "<= 2"),
     ]
 
 

@@ -8,20 +8,13 @@ acknowledged; the time until it is anchored comes from its status, where the reg
 from __future__ import annotations
 
 import os
-import signal
-import socket
-import subprocess
-import sys
 import tempfile
 import time
-import urllib.error
-import urllib.request
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from tests.bench.measure import Row, median, percentile, row
+from tests.bench.mlflow_peer import mlflow_server
 from tests.bench.stack import Stack, s3_client, stack
 
 DATASETS = 100
@@ -33,8 +26,8 @@ _PATIENCE = 60.0  # seconds
 def run() -> list[Row]:
     with tempfile.TemporaryDirectory(prefix="polyshare-bench-") as name, stack() as running:
         folder = Path(name)
-        with mlflow_server(folder / "mlflow") as url:
-            peer = _Peer(running, url)
+        with mlflow_server(folder / "mlflow") as server:
+            peer = _Peer(running, f"http://127.0.0.1:{server.port}")
             ours_seconds, peer_seconds, latencies = [], [], []
             for turn in range(ROUNDS + 1):
                 files = _files(folder / f"{turn}", DATASETS if turn else 10)
@@ -49,7 +42,7 @@ def run() -> list[Row]:
             f"{DATASETS} datasets of one file registered, s (peer: S3 put + MLflow log_artifact)",
             median(ours_seconds),
             median(peer_seconds),
-            "reported",
+            "<= 1.5",
         ),
         row("from request to ledger, p95 s", percentile(latencies, 0.95), None, "ours <= 3"),
     ]
@@ -93,48 +86,6 @@ class _Peer:
                 self._s3.put_object(Bucket=self._bucket, Key=f"{file.parent.name}/{file.name}", Body=body)
             self._client.log_artifact(self._run, str(file), file.parent.name)
         return time.perf_counter() - started
-
-
-@contextmanager
-def mlflow_server(folder: Path) -> Iterator[str]:
-    """One worker process, on this machine."""
-    folder.mkdir()
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
-    url = f"http://127.0.0.1:{port}"
-    command = [sys.executable, "-m", "mlflow", "server", "--host", "127.0.0.1", "--port", str(port), "--workers", "1"]
-    command += ["--backend-store-uri", f"sqlite:///{folder}/mlflow.db", "--artifacts-destination", f"{folder}/files"]
-    with (folder / "log").open("wb") as log:
-        process = subprocess.Popen(
-            command,
-            cwd=folder,
-            env={**os.environ, "MLFLOW_SERVER_ENABLE_JOB_EXECUTION": "false"},  # else it starts four more processes
-            stdout=log,
-            stderr=log,
-            start_new_session=True,
-        )
-    try:
-        _wait_for(f"{url}/health", process, folder / "log")
-        yield url
-    finally:
-        os.killpg(process.pid, signal.SIGTERM)
-        try:
-            process.wait(timeout=20)
-        except subprocess.TimeoutExpired:
-            os.killpg(process.pid, signal.SIGKILL)
-            process.wait(timeout=10)
-
-
-def _wait_for(url: str, process: subprocess.Popen[bytes], log: Path) -> None:
-    end = time.monotonic() + 5 * _PATIENCE  # slow: it imports a lot, twice
-    while time.monotonic() < end and process.poll() is None:
-        try:
-            with urllib.request.urlopen(url, timeout=5):
-                return
-        except (OSError, urllib.error.URLError):
-            time.sleep(0.2)
-    raise RuntimeError(f"mlflow server does not come up: {log.read_text(errors='replace')[-2000:]}")
 
 
 def _files(folder: Path, count: int) -> list[Path]:

@@ -13,23 +13,18 @@ import csv
 import json
 import os
 import random
-import re
-import socket
 import sys
 import tempfile
-import time
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
-import psutil
-
-from tests.bench.measure import Row, median, python, row
+from tests.bench.measure import Row, python, row
+from tests.bench.rates import median_rates, started
 from tests.bench.stack import stack
-from tests.support.http_server import free_port
 from tests.support.paths import BIN, CACHE, ROOT
 
-ROUNDS, CPU_SECONDS = 7, 0.5  # of each server in each round
+ROUNDS = 7
 TOWNS = ("Graz", "Linz", "Wien", "Bern")
 WORDS = [
     "the",
@@ -72,7 +67,7 @@ def compare(folder: Path) -> list[Row]:
     numbers = [name for name in _digits()[0] if name != "digit"]
     with ExitStack() as running:
         servers = {
-            model: [running.enter_context(_started(command, folder)) for command in _commands(folder, model, numbers)]
+            model: [running.enter_context(_on_one_core(command)) for command in _commands(folder, model, numbers)]
             for model in ("numbers", "mixed")
         }
         return [_compared(case, servers[case.model]) for case in cases()]
@@ -128,65 +123,16 @@ def _commands(folder, model, numbers):
     return [*ours, "--port", "PORT"], bare
 
 
-@contextmanager
-def _started(command, folder):
-    """Gives the process and its port, once it listens."""
-    port, core = free_port(), max(os.sched_getaffinity(0))
-    command = ["taskset", "-c", str(core), *(str(port) if word == "PORT" else word for word in command)]
-    with (
-        tempfile.NamedTemporaryFile(dir=folder) as log,
-        psutil.Popen(command, stdout=log, stderr=log) as process,
-    ):
-        try:
-            while not _listens(port):
-                assert process.poll() is None, Path(log.name).read_text()
-                time.sleep(0.1)
-            yield process, port
-        finally:
-            process.kill()
-
-
-def _listens(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+def _on_one_core(command):
+    return started(["taskset", "-c", str(max(os.sched_getaffinity(0))), *command])
 
 
 def _compared(case, servers):
     body = json.dumps(case.rows, ensure_ascii=False).encode()
     headers = f"host: 127.0.0.1\r\naccept: */*\r\ncontent-type: application/json\r\ncontent-length: {len(body)}"
     request = f"POST /predict HTTP/1.1\r\n{headers}\r\n\r\n".encode() + body
-    _, *rounds = [[_rate(*server, request) for server in servers] for _ in range(ROUNDS + 1)]  # the first warms up
-    ours, bare = (median(rates) for rates in zip(*rounds, strict=True))
+    ours, bare = median_rates([(server, request) for server in servers], ROUNDS)
     return row(f"serve, {case.name}, requests a second; peer: a bare ASGI application", ours, bare, case.goal)
-
-
-def _rate(process, port, request):
-    """Requests per second of the server's CPU time."""
-    with socket.create_connection(("127.0.0.1", port)) as connection:
-        count, before = 0, _cpu_seconds(process)
-        while (used := _cpu_seconds(process) - before) < CPU_SECONDS:
-            end = time.perf_counter() + 0.1
-            while time.perf_counter() < end:
-                _exchange(connection, request)
-                count += 1
-    return count / used
-
-
-def _cpu_seconds(process):
-    times = process.cpu_times()
-    return times.user + times.system
-
-
-def _exchange(connection, request):
-    connection.sendall(request)
-    received = connection.recv(1 << 20)
-    headers, _, body = received.partition(b"\r\n\r\n")
-    assert headers.startswith(b"HTTP/1.1 200"), received + connection.recv(1000)
-    missing = int(re.search(rb"content-length: (\d+)", headers)[1]) - len(body)
-    while missing:
-        part = connection.recv(missing)
-        assert part, "the server closed the connection"
-        missing -= len(part)
 
 
 if __name__ == "__main__":

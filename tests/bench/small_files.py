@@ -23,7 +23,7 @@ import sqlalchemy as sa
 from polyshare.disk.folder import hash_sources, manifest_of
 from polyshare.disk.progress import Silent
 from tests.bench.measure import Cost, Row, cost, median, python, row
-from tests.bench.register import mlflow_server
+from tests.bench.mlflow_peer import mlflow_server
 from tests.bench.stack import Stack, s3_client, stack
 
 FILES, CHANGED = 10_000, 0.01
@@ -49,7 +49,8 @@ def run() -> list[Row]:
                 change(names, CHANGED, turn + ROUNDS)
                 again.append(seconds(lambda: client.add_dataset(folder, name="many")))
         each = SAMPLE * seconds(lambda: _each(names[::SAMPLE], store, bucket))
-        with mlflow_server(work / "mlflow") as url:
+        with mlflow_server(work / "mlflow") as server:
+            url = f"http://127.0.0.1:{server.port}"
             logged = SAMPLE * seconds(lambda: _mlflow(url, folder / "0000"))
     what = f"{FILES:,} files of 1 to 4 kB"
     first, hashing = median(up), median(hashed)

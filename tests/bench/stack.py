@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import tempfile
@@ -15,6 +16,8 @@ from polyshare.client import Client, Profile
 from polyshare.stack.embedded.up import down, up_detached
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
+from tests.support.http_world import ISSUER
+from tests.support.paths import ROOT
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,3 +74,27 @@ def stack(environments: Path | None = None) -> Iterator[Stack]:
             if value is not None:
                 os.environ[name] = value
         shutil.rmtree(folder, ignore_errors=True)
+
+
+def train_digits(client):
+    """The ids of a new dataset, of a model that was trained on it, and of the model's translation."""
+    dataset = client.add_dataset(ROOT / "examples/digits", name="digits", metadata={"licence": "MIT"})
+    model = client.add_model(dataset=dataset.id, image="uv:sklearn", name="reader", translate=False)
+    *_, trained = client.follow(model.id)
+    assert trained.state == "trained", trained.reason
+    *_, translated = client.follow(client.translate(model.id).id)
+    assert translated.state == "translated", translated.reason
+    return [dataset.id, model.id, translated.id]
+
+
+def function_environ(folder, trust_root):
+    """The settings of a function without a store, except its database. It accepts the tokens of `HttpWorld(folder)`."""
+    settings = {
+        **dict.fromkeys(("s3_endpoint", "s3_access_key_file", "s3_secret_key_file", "functions_url"), "unused"),
+        "event_token_file": str(folder / "event.token"),
+        "jwt_issuer": ISSUER,
+        "jwks_file": str(folder / "jwks.json"),
+        "trust_root": json.dumps(trust_root),
+        "request_limit": str(10**9),  # each request is counted, and none is refused
+    }
+    return {f"POLYSHARE_{name.upper()}": value for name, value in settings.items()}
