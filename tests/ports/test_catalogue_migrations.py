@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -14,11 +15,11 @@ import sqlalchemy as sa
 from alembic.config import Config
 from alembic.script import ScriptDirectory
 
-from polyshare.catalogue import Catalogue, engine, migrate, tables
+from polyshare.catalogue import Catalogue, engine, migrate, names, tables
 from polyshare.errors import Conflict, Misconfigured, Unavailable
 from polyshare.stack.formats import FORMAT
 from tests.support import releases
-from tests.support.postgres_server import MakeDatabase
+from tests.support.postgres_server import MakeDatabase, Server
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
 
@@ -39,7 +40,7 @@ def schema(url: str) -> dict[str, Any]:
         statement = (
             "SELECT indexname, indexdef FROM pg_indexes WHERE schemaname = 'public'"
             if connection.dialect.name == "postgresql"
-            else "SELECT name, sql FROM sqlite_master WHERE type = 'index' AND sql IS NOT NULL"
+            else "SELECT name, sql FROM sqlite_master WHERE type IN ('index', 'trigger') AND sql IS NOT NULL"
         )
         found["indexes"] = {name: " ".join(sql.split()) for name, sql in connection.execute(sa.text(statement))}
         if connection.dialect.name == "postgresql":
@@ -151,3 +152,37 @@ def test_password_file_is_read_for_each_connection(tmp_path: Path) -> None:
     path.unlink()
     with pytest.raises(Misconfigured, match="POLYSHARE_DATABASE"):
         connected.connect()
+
+
+def test_names_of_an_earlier_release_are_found(empty_database: MakeDatabase) -> None:
+    url = empty_database()
+    command = [sys.executable, "-m", "polyshare.catalogue", "upgrade", "--database", url]
+    subprocess.run(command, env=releases.environ(releases.RELEASES[4]), timeout=120, check=True)
+    add_name(url, "late-parcels")
+    migrate.upgrade(url)
+    add_name(url, "lost-parcels")
+    assert names_with(url, "parcel") == ["late-parcels", "lost-parcels"]
+
+
+def test_migration_needs_no_right_to_create_extensions(postgres: Server, caplog: pytest.LogCaptureFixture) -> None:
+    url = postgres.make_database()
+    connected = engine.make_engine(url, pool=1)
+    with connected.begin() as connection:
+        connection.execute(sa.text("CREATE ROLE modest LOGIN; GRANT ALL ON SCHEMA public TO modest"))
+    connected.dispose()
+    url = url.replace("polyshare@", "modest@")
+    assert migrate.upgrade(url) == (None, tables.REVISION)
+    assert "without pg_trgm, a search reads all names" in caplog.text
+    add_name(url, "late-parcels")
+    assert names_with(url, "parcel") == ["late-parcels"]
+
+
+def add_name(url: str, name: str) -> None:
+    row = {"id": name, "name": name, "kind": 1, "organisation": "acme", "owner": "alice", "fields": {}, "created": 0}
+    with closing(Catalogue(url)) as catalogue, catalogue.transaction() as connection:
+        connection.execute(tables.assets.insert(), row | {"visibility": "public", "state": "registered"})
+
+
+def names_with(url: str, text: str) -> list[str]:
+    with closing(Catalogue(url)) as catalogue, catalogue.reading() as connection:
+        return sorted(row.name for row in names.containing(connection, text, 10))

@@ -8,13 +8,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain import decoding
 from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility, reference_of
@@ -67,8 +67,8 @@ class JobResult(msgspec.Struct, frozen=True):
     provenance: bytes
 
 
-class Asset(msgspec.Struct, frozen=True, kw_only=True):
-    """A row of `assets`; see the table for the columns."""
+class BriefAsset(msgspec.Struct, frozen=True, kw_only=True):
+    """The columns of `assets` that say what an asset is, and in what standing. Its documents are slow to read."""
 
     id: str
     kind: Kind
@@ -76,16 +76,34 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
     owner: str
     name: str | None = None
     version: int | None = None
-    supersedes: str | None = None
     visibility: Visibility
+    access: Access | None = None
     state: State
     created: float
+    address: str | None = None
+    revoked: float | None = None
+    revocation_reason: str | None = None
+    revocation_anchored: float | None = None
+    erased: float | None = None
+
+    @property
+    def reference(self) -> str:
+        """org/name@version, or the UUID of an asset without a name."""
+        return reference_of(self)
+
+
+BRIEF_COLUMNS = BriefAsset.__struct_fields__
+
+
+class Asset(BriefAsset, frozen=True, kw_only=True):
+    """A row of `assets`; see the table for the columns."""
+
+    supersedes: str | None = None
     fields: dict[str, Any] = {}
     salt: bytes | None = None
     content_root: bytes | None = None
     metadata: dict[str, Any] | None = None
     record: bytes | None = None
-    address: str | None = None
     request: dict[str, object] | None = None  # as stored: a job's request, a reservation, or the mark of an erasure
     outcome: int | None = None
     reason: str | None = None
@@ -96,18 +114,8 @@ class Asset(msgspec.Struct, frozen=True, kw_only=True):
     provenance: bytes | None = None
     anchored: float | None = None
     result_anchored: float | None = None
-    revoked: float | None = None
-    revocation_reason: str | None = None
-    revocation_anchored: float | None = None
-    erased: float | None = None
     erase_again: float | None = None
     journalled: int = 0
-    access: Access | None = None
-
-    @property
-    def reference(self) -> str:
-        """org/name@version, or the UUID of an asset without a name."""
-        return reference_of(self)
 
     @property
     def is_finished(self) -> bool:
@@ -173,6 +181,16 @@ def read_asset(row: sa.Row[Any]) -> Asset:
     return decoding.convert(row, Asset, from_attributes=True)
 
 
+def read_brief(row: sa.Row[Any]) -> BriefAsset:
+    """As `read_asset`, from a row that has the `BRIEF_COLUMNS`."""
+    return decoding.convert(row, BriefAsset, from_attributes=True)
+
+
+def get_assets(connection: sa.Connection, ids: Collection[str]) -> list[Asset]:
+    """The assets with these ids, in the order of their ids."""
+    return find_assets(connection, _BY_IDS, {"ids": ids})
+
+
 def get_asset(connection: sa.Connection, asset: str) -> Asset:
     """An asset that is known to exist."""
     return read_asset(connection.execute(_BY_ID, {"asset": asset}).one())
@@ -204,4 +222,5 @@ def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -
 
 
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("asset"))
+_BY_IDS = sa.select(assets).where(in_list(assets.c.id, "ids")).order_by(assets.c.id)
 _MOVE = assets.update().where(assets.c.id == sa.bindparam("asset"), in_list(assets.c.state, "before"))

@@ -75,9 +75,6 @@ def _begin_by(engine: sa.Engine, begin: Callable[[PoolProxiedConnection, bool, b
 def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
     """Each function has few connections, since functions scale out. `pool_pre_ping` and the timeouts handle failovers.
 
-    Prepared statements are off: they don't work with transaction poolers, and their generic plans can't use partial
-    indexes.
-
     `?password_file=` is our own option, because libpq ignores a passfile that is readable by others, such as a secret
     mounted for a non-root user. The file is read for each connection, so the password can change at run time.
     """
@@ -98,7 +95,7 @@ def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
     }
     engine = sa.create_engine(
         url.set(drivername="postgresql+psycopg"),
-        connect_args={**{k: v for k, v in connect.items() if k not in url.query}, "prepare_threshold": None},
+        connect_args={name: value for name, value in connect.items() if name not in url.query},
         pool_size=pool,
         max_overflow=0,
         pool_timeout=_LOCK_SECONDS,
@@ -109,6 +106,7 @@ def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
         json_deserializer=decoding.decoder(Any).decode,
     )
     _begin_by(engine, _begin_postgresql)
+    sa.event.listen(engine, "connect", _prepare_unless_pooled, insert=True)
     if password_file:
         sa.event.listen(engine, "do_connect", partial(_give_password, str(password_file)))
     return engine
@@ -120,6 +118,17 @@ def _json(value: object) -> str:
 
 def _give_password(path: str, _dialect: object, _record: object, _args: object, parameters: dict[str, Any]) -> None:
     parameters["password"] = read_secret(path, "database")
+
+
+def _prepare_unless_pooled(connection: Any, _record: object) -> None:
+    """PostgreSQL plans our statements for longer than it runs them, so psycopg prepares those that are repeated.
+
+    A pooler may give each transaction another session, which lacks them. It announces a process id of its own.
+    """
+    (process,) = connection.execute("SELECT pg_backend_pid()").fetchone()
+    connection.rollback()
+    if process != connection.info.backend_pid:
+        connection.prepare_threshold = None
 
 
 def _tune_sqlite(connection: object, _record: object) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.catalogue.lists import one_of
+from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import jobs
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action

@@ -8,7 +8,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import aliases, writes
 
 Move = sa.Row[Any]

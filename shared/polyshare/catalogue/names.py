@@ -1,28 +1,33 @@
-"""Finds the names that contain a text."""
+"""Finds the names that contain a text, with each database's index of trigrams. See `tables.NAME_INDEX`."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
-from functools import cache
 from typing import Any
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets
 
+_PART_OF_A_NAME = re.compile(r"[a-z0-9._-]+")
+_SHORTEST_INDEXED = 3  # characters
+_TEXT = sa.bindparam("text", type_=sa.Text)
+# For a text that many names have. No index answers it, so the database can read the newest assets until it has enough.
+HAS_TEXT = sa.func.replace(assets.c.name, _TEXT, "") != assets.c.name
+
+_MOST: sa.BindParameter[int] = sa.bindparam("most")
+_IS_LIKE = assets.c.name.like(sa.bindparam("pattern"), escape="/")
+_NAMES: sa.Select[Any] = sa.select(assets.c.organisation, assets.c.name).where(_IS_LIKE).distinct().limit(_MOST)
+_index = sa.table("asset_names", sa.column("organisation"), sa.column("name"))
+_NAMES_IN_SQLITE_INDEX = sa.select(_index).where(_index.c.name.match(sa.bindparam("phrase"))).limit(_MOST)
+
 
 def containing(connection: sa.Connection, text: str, most: int) -> Sequence[sa.Row[Any]]:
-    """The `organisation` and `name` of the names with this text, whoever can read them."""
-    return connection.execute(_containing(connection.dialect.name), {"text": text, "most": most}).all()
-
-
-def has_text(dialect: str) -> sa.ColumnElement[bool]:
-    """An SQL condition: the asset's name contains the parameter `text`."""
-    position = sa.func.instr if dialect == "sqlite" else sa.func.strpos
-    return position(assets.c.name, sa.bindparam("text", type_=sa.Text)) > 0
-
-
-@cache
-def _containing(dialect: str) -> sa.Select[Any]:
-    found = sa.select(assets.c.organisation, assets.c.name).where(has_text(dialect))
-    return found.distinct().limit(sa.bindparam("most"))
+    """The `organisation` and `name` of the names with this text, whoever can read them. Some may no longer exist."""
+    if not _PART_OF_A_NAME.fullmatch(text):
+        return []
+    if connection.dialect.name == "sqlite" and len(text) >= _SHORTEST_INDEXED:
+        return connection.execute(_NAMES_IN_SQLITE_INDEX, {"phrase": f'"{text}"', "most": most}).all()
+    pattern = text.replace("_", "/_")
+    return connection.execute(_NAMES, {"pattern": f"%{pattern}%", "most": most}).all()

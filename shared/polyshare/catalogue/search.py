@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, field_values
 from polyshare.domain.assets import Kind
 from polyshare.domain.card import LISTS, field_name
@@ -26,6 +27,8 @@ _METRIC, _VALIDATION, _PARAMETER = "metric_", "metric_validation_", "parameter_"
 _NUMERIC = (
     r"^[-+]?(([0-9]{1,99}(\.[0-9]{0,99})?|\.[0-9]{1,99})([eE][-+]?[0-9]{1,2})?|[1-9](\.[0-9]+)?e[-+][12][0-9]{2})$"
 )
+
+_FIELDS = sa.select(field_values).where(in_list(field_values.c.asset, "assets"), in_list(field_values.c.name, "names"))
 
 
 class FieldValue(NamedTuple):
@@ -78,14 +81,13 @@ def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
 def with_score(connection: sa.Connection, page: Sequence[Asset], name: str) -> set[str]:
     """The ids of the assets for which the name means a metric, or is that of a usual one."""
     stored = [one for one in _ranks(name) if one.startswith(_METRIC) or one in METRICS]
-    query = sa.select(field_values.c.asset).where(field_values.c.name.in_(stored))
-    return set(connection.scalars(query.where(field_values.c.asset.in_([asset.id for asset in page]))))
+    return {row.asset for row in connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": stored})}
 
 
 def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, FieldValue]]:
     """The values of these names, by asset."""
-    wanted = field_values.c.name.in_([stored for name in names for stored in _ranks(name)])
-    rows = connection.execute(sa.select(field_values).where(field_values.c.asset.in_([a.id for a in page]), wanted))
+    wanted = [stored for name in names for stored in _ranks(name)]
+    rows = connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": wanted})
     values = {(row.asset, row.name): row.text if row.number is None else row.number for row in rows}
     answer: dict[str, dict[str, FieldValue]] = {asset.id: {} for asset in page}
     for asset in page:

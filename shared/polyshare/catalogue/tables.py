@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0403"  # the newest of migrations/versions, which results in these tables
+REVISION = "0501"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -98,6 +98,28 @@ assets = sa.Table(
     sa.Index("assets_by_content", "content_root"),
     _part("assets_by_result", "result_root", where="result_root IS NOT NULL"),
 )
+
+# The index for `catalogue.names`. A name is set when its asset is inserted, and never changes.
+NAME_INDEX = {
+    "sqlite": (
+        "CREATE VIRTUAL TABLE asset_names USING fts5(organisation UNINDEXED, name, tokenize = 'trigram')",
+        """CREATE TRIGGER index_name BEFORE INSERT ON assets
+        WHEN new.name IS NOT NULL
+            AND NOT EXISTS (SELECT 1 FROM assets WHERE organisation = new.organisation AND name = new.name)
+        BEGIN INSERT INTO asset_names VALUES (new.organisation, new.name); END""",
+    ),
+    "postgresql": (
+        "CREATE EXTENSION IF NOT EXISTS pg_trgm",
+        "CREATE INDEX assets_by_name_part ON assets USING gin (name gin_trgm_ops)",
+    ),
+}
+
+
+@sa.event.listens_for(assets, "after_create")
+def _index_names(_table: sa.Table, connection: sa.Connection, **_: object) -> None:
+    for statement in NAME_INDEX[connection.dialect.name]:
+        connection.exec_driver_sql(statement)
+
 
 _LARGE = {  # rows in all, and for each prefix of the index's columns
     "assets_by_organisation": "1000000 100000 1 1",

@@ -8,7 +8,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.lists import in_list, one_of
+from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import assets, evaluation_grants, parents
 from polyshare.domain.assets import Kind
 from polyshare.domain.channels import TEST, TRANSLATION

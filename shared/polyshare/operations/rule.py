@@ -9,23 +9,25 @@ The conditions name the caller by bound parameters. Run a statement that has one
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, read_asset
-from polyshare.catalogue.lists import in_list, one_of
+from polyshare.catalogue.assets import BRIEF_COLUMNS, ERASED_COLUMNS, Asset, BriefAsset, read_asset, read_brief
+from polyshare.catalogue.statements import in_list, one_of, written
 from polyshare.catalogue.tables import assets, grants, parents
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility
 
+_A = TypeVar("_A", bound=BriefAsset)
 PARTNER = "requested_by"  # field of a translation or an evaluation that another organisation requested
 REQUESTED_BY: sa.ColumnElement[str] = assets.c.fields[PARTNER].as_string()
 models, _links = assets.alias("models"), parents.alias("links")
-_IS_TRANSLATION = assets.c.kind == Kind.TRANSLATION
-_IS_EVALUATION = assets.c.kind == Kind.EVALUATION
-_TO_MODEL = sa.and_(_links.c.role == "model", _links.c.parent == models.c.id)
+_IS_TRANSLATION = assets.c.kind == written(Kind.TRANSLATION)
+_IS_EVALUATION = assets.c.kind == written(Kind.EVALUATION)
+_TO_MODEL = sa.and_(_links.c.role == written("model"), _links.c.parent == models.c.id)
 _MODELS_OF = sa.select(models, _links.c.asset).where(_TO_MODEL, in_list(_links.c.asset, "translations"))
+_BRIEF_MODELS_OF = _MODELS_OF.with_only_columns(*models.c[BRIEF_COLUMNS], _links.c.asset)
 CALLER: sa.BindParameter[str] = sa.bindparam("caller")  # the subject
 ACKNOWLEDGED = ~one_of(assets.c.state, UNACKNOWLEDGED)
 
@@ -38,7 +40,7 @@ def its_model(*conditions: sa.ColumnElement[bool]) -> sa.ColumnElement[bool]:
 
 def translates(model_ids: Sequence[str | sa.BindParameter[str]] | sa.Select[Any]) -> sa.ColumnElement[bool]:
     """An SQL condition that an index answers: the asset is a translation of one of these models."""
-    linked = sa.select(_links.c.asset).where(_links.c.parent.in_(model_ids), _links.c.role == "model")
+    linked = sa.select(_links.c.asset).where(_links.c.parent.in_(model_ids), _links.c.role == written("model"))
     return _IS_TRANSLATION & assets.c.id.in_(linked)
 
 
@@ -74,17 +76,19 @@ def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> s
 
 def _readable() -> sa.ColumnElement[bool]:
     def admits(row: sa.FromClause) -> sa.ColumnElement[bool]:
-        inside = (row.c.visibility == Visibility.ORGANISATION) | (row.c.owner == CALLER)
-        return sa.or_(row.c.visibility == Visibility.PUBLIC, is_callers(row.c.organisation) & inside)
+        inside = (row.c.visibility == written(Visibility.ORGANISATION)) | (row.c.owner == CALLER)
+        return sa.or_(row.c.visibility == written(Visibility.PUBLIC), is_callers(row.c.organisation) & inside)
 
     def granted(row: sa.FromClause) -> sa.ColumnElement[bool]:
         return sa.exists().where(grants.c.asset == row.c.id, _IS_GRANTED).correlate(row)
 
     itself, is_member = admits(assets), is_callers(assets.c.organisation)
-    alone = (~_IS_TRANSLATION | (assets.c.access == Access.OWN)) & itself
+    alone = (~_IS_TRANSLATION | (assets.c.access == written(Access.OWN))) & itself
     # One partner must not learn of another.
     concerns = sa.or_(is_member, REQUESTED_BY.is_(None), is_callers(REQUESTED_BY))
-    with_model = ((assets.c.access == Access.MODEL) | itself) & its_model(admits(models) | granted(models), concerns)
+    with_model = ((assets.c.access == written(Access.MODEL)) | itself) & its_model(
+        admits(models) | granted(models), concerns
+    )
     is_known = ACKNOWLEDGED | ((assets.c.owner == CALLER) & is_member)
     return sa.and_(~_IS_EVALUATION, is_known, alone | granted(assets) | with_model)
 
@@ -108,18 +112,21 @@ def ways_to_read(organisations: Sequence[sa.BindParameter[str]]) -> list[sa.Colu
     Each readable asset meets at least one of them.
     """
     granted = sa.select(grants.c.asset).where(_IS_GRANTED)
-    ways = [assets.c.visibility == Visibility.PUBLIC, *(assets.c.organisation == name for name in organisations)]
+    ways = [
+        assets.c.visibility == written(Visibility.PUBLIC),
+        *(assets.c.organisation == name for name in organisations),
+    ]
     if organisations:
         ways += [assets.c.id.in_(granted), translates(granted)]
     return ways
 
 
-def standing(connection: sa.Connection, caller: Caller, rows: Sequence[Asset]) -> list[Asset]:
+def standing(connection: sa.Connection, caller: Caller, rows: Sequence[_A]) -> list[_A]:
     """Rows as the caller sees them: translations with the visibility, revocation and erasure of their models.
 
     Outside its organisation, an erased asset has no name.
     """
-    found = models_of(connection, rows)
+    found = {row.asset: read_brief(row) for row in _model_rows(connection, _BRIEF_MODELS_OF, rows)}
     followed = [_following(row, found[row.id]) if row.id in found else row for row in rows]
     return [
         replace(row, name=None, version=None) if row.erased and not caller.role(row.organisation) else row
@@ -129,13 +136,15 @@ def standing(connection: sa.Connection, caller: Caller, rows: Sequence[Asset]) -
 
 def models_of(connection: sa.Connection, rows: Sequence[Asset]) -> dict[str, Asset]:
     """The model of each translation among these assets, by the translation's id."""
+    return {row.asset: read_asset(row) for row in _model_rows(connection, _MODELS_OF, rows)}
+
+
+def _model_rows(connection: sa.Connection, query: sa.Select[Any], rows: Sequence[BriefAsset]) -> Sequence[sa.Row[Any]]:
     ids = [row.id for row in rows if row.kind == Kind.TRANSLATION]
-    if not ids:
-        return {}
-    return {row.asset: read_asset(row) for row in connection.execute(_MODELS_OF, {"translations": ids})}
+    return connection.execute(query, {"translations": ids}).all() if ids else []
 
 
-def _following(translation: Asset, model: Asset) -> Asset:
+def _following(translation: _A, model: BriefAsset) -> _A:
     values: dict[str, Any] = {}
     is_bounded = translation.access is None and translation.visibility.exceeds(model.visibility)
     if translation.access == Access.MODEL or is_bounded:
@@ -143,7 +152,9 @@ def _following(translation: Asset, model: Asset) -> Asset:
     if translation.revoked is None:
         values |= {name: getattr(model, name) for name in ("revoked", "revocation_reason", "revocation_anchored")}
     if translation.erased is None and model.erased is not None:
-        values |= {"erased": model.erased, **ERASED_COLUMNS}
+        values["erased"] = model.erased
+        if isinstance(translation, Asset):
+            values |= ERASED_COLUMNS
     return replace(translation, **values)
 
 

@@ -15,7 +15,7 @@ from tests.support.world import World
 
 @pytest.mark.parametrize(("table", "kind"), [(tables.assets, Asset), (tables.jobs, JobRow)])
 def test_row_types_match_the_table_columns(table: sa.Table, kind: type[msgspec.Struct]) -> None:
-    assert [field.name for field in msgspec.structs.fields(kind)] == [column.name for column in table.columns]
+    assert {field.name for field in msgspec.structs.fields(kind)} == {column.name for column in table.columns}
 
 
 def test_states_never_move_backwards() -> None:

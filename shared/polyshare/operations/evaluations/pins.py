@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.lists import one_of
 from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import assets, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Role, State

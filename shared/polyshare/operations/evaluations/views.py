@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from polyshare.api import Evaluation, EvaluationPart, Evaluations, Group, Score
 from polyshare.catalogue.assets import Asset, read_asset
-from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain import decoding

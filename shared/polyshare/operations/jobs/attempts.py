@@ -10,8 +10,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
-from polyshare.catalogue.lists import in_list
 from polyshare.catalogue.locks import lock_job
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State

@@ -6,6 +6,7 @@ Of an unreadable relative, the caller gets only the address, kind and revocation
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import Any
 
 import msgspec
@@ -13,9 +14,10 @@ import sqlalchemy as sa
 
 from polyshare.api import DisclosedField, Lineage, Relative, RelativeResult
 from polyshare.catalogue.assets import Asset, find_assets, read_asset
-from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
+from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
@@ -29,6 +31,7 @@ from polyshare.operations.rule import (
 
 _MAX_DEPTH = 64
 _MAX_RELATIVES = 1000
+_KEPT_TREES = 128
 
 _Links = Mapping[str, Sequence[sa.Row[Any]]]  # by asset, the `address` and `role` of each of its parents
 _LINKS: sa.Select[Any] = (
@@ -134,7 +137,7 @@ def _relative(row: Asset, links: Sequence[sa.Row[Any]] | None) -> Relative:
 def _named(row: Asset) -> list[DisclosedField]:
     if row.name is None or row.metadata is None:
         return []
-    sealed = Metadata.from_json(row.metadata)
+    sealed = _tree(msgspec.json.encode(row.metadata))
     return [DisclosedField.of(sealed, field) for field in ("organisation", "name", "version")]
 
 
@@ -144,6 +147,12 @@ def _result(row: Asset) -> RelativeResult | None:
     return RelativeResult(
         outcome=result.outcome,
         commitment=commitment(result.salt, result.root).hex(),
-        metadata_root=Metadata.from_json(result.metadata).root.hex(),
+        metadata_root=_tree(msgspec.json.encode(result.metadata)).root.hex(),
         provenance=result.provenance.hex(),
     )
+
+
+@lru_cache(_KEPT_TREES)
+def _tree(document: bytes) -> Metadata:
+    """Sealed metadata keeps its Merkle tree, which takes a hundred hashes. The document itself is the cache's key."""
+    return Metadata.from_json(decoding.decode(document, object))

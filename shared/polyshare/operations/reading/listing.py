@@ -12,8 +12,8 @@ import sqlalchemy as sa
 
 from polyshare.api import Listed, Listing
 from polyshare.catalogue import names, search
-from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.assets import Asset, BriefAsset, get_assets
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.data.stored_report import StoredReport
@@ -78,14 +78,19 @@ def listing(
     field_names = [condition.name for condition in conditions]
     if by:
         field_names.append(by)
+    field_names += show
 
     with ports.catalogue.reading() as connection:
         if q:
             filters |= _with_text(connection, q[:100].lower())  # names are in lower case
-        wanted = Search(conditions, by, is_ascending, view, with_own_erased=not is_search)
-        rows = select_page(connection, caller, now, wanted, filters, size + 1)
-        listed = _describe(connection, caller, rows[:size], [*field_names, *show], now)
-        notice = _INCOMPARABLE if by and _mixes_test_sets(connection, rows[:size], by) else None
+        wanted = Search(conditions, by, is_ascending, view, with_own_erased=not is_search, count=size + 1)
+        rows = select_page(connection, caller, now, wanted, filters)
+        page = standing(connection, caller, rows[:size])
+        models = _translated_models(connection, caller, page, now)
+        whole = get_assets(connection, [row.id for row in page]) if field_names else []
+        fields = search.shown(connection, whole, field_names) if whole else {}
+        notice = _INCOMPARABLE if by and _mixes_test_sets(connection, whole, by) else None
+    listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
 
     if len(rows) <= size:
         return Listing(listed, None, notice=notice)
@@ -136,16 +141,6 @@ def _read_sort(sort: str, cursor: str) -> tuple[str, bool]:
     return name, direction == "asc"
 
 
-def _describe(
-    connection: sa.Connection, caller: Caller, rows: Sequence[Asset], field_names: list[str], now: float
-) -> list[Listed]:
-    """The entries of a page, with the named fields of their metadata."""
-    page = standing(connection, caller, rows)
-    models = _translated_models(connection, caller, page, now)
-    fields = search.shown(connection, page, field_names) if field_names else {}
-    return [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
-
-
 def _mixes_test_sets(connection: sa.Connection, page: Sequence[Asset], name: str) -> bool:
     """Whether the name is that of a score, and the platform did not measure all of them on the same rows."""
     scored = search.with_score(connection, page, name)
@@ -167,7 +162,9 @@ def _test_set(model: Asset) -> object:
     return inputs.get("test") or (inputs.get("dataset"), inputs.get("train"), *chosen_rows)
 
 
-def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence[Asset], now: float) -> dict[str, str]:
+def _translated_models(
+    connection: sa.Connection, caller: Caller, page: Sequence[BriefAsset], now: float
+) -> dict[str, str]:
     """References of the named models that the translations on a page were made from, by translation."""
     translations = [row.id for row in page if row.kind == Kind.TRANSLATION]
     if not translations:
@@ -176,7 +173,7 @@ def _translated_models(connection: sa.Connection, caller: Caller, page: Sequence
     return {model.asset: reference_of(model) for model in found}
 
 
-def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.FieldValue]) -> Listed:
+def _listed(row: BriefAsset, translation_of: str | None, fields: dict[str, search.FieldValue]) -> Listed:
     return Listed(
         id=row.id,
         kind=row.kind.label,
@@ -195,7 +192,7 @@ def _listed(row: Asset, translation_of: str | None, fields: dict[str, search.Fie
     )
 
 
-def _cursor(row: Asset) -> str:
+def _cursor(row: BriefAsset) -> str:
     return base64.urlsafe_b64encode(json.dumps([row.created, row.id]).encode()).decode()
 
 

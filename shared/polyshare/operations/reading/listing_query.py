@@ -10,8 +10,8 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue import names, search
-from polyshare.catalogue.assets import Asset, find_assets
-from polyshare.catalogue.lists import in_list
+from polyshare.catalogue.assets import BRIEF_COLUMNS, BriefAsset, read_brief
+from polyshare.catalogue.statements import in_list, written
 from polyshare.catalogue.tables import assets, field_values, files
 from polyshare.domain.assets import Caller, Kind
 from polyshare.domain.conditions import Condition
@@ -29,6 +29,7 @@ _FILTERS: Mapping[str, sa.ColumnElement[bool]] = {  # each applies if its parame
     "name": assets.c.name == sa.bindparam("name"),
     "organisations": in_list(assets.c.organisation, "organisations"),
     "names": in_list(assets.c.name, "names"),
+    "text": names.HAS_TEXT,
     "digest": assets.c.id.in_(_WITH_FILE),
     "content_root": (assets.c.content_root == _ROOT) | (assets.c.result_root == _ROOT),
 }
@@ -48,19 +49,20 @@ class Search:
     is_ascending: bool
     view: View
     with_own_erased: bool
+    count: int
 
 
 def select_page(
-    connection: sa.Connection, caller: Caller, now: float, wanted: Search, filters: Mapping[str, object], count: int
-) -> list[Asset]:
-    """The first `count` readable assets.
+    connection: sa.Connection, caller: Caller, now: float, wanted: Search, filters: Mapping[str, object]
+) -> list[BriefAsset]:
+    """The first readable assets.
 
-    `filters` has parameters of `_FILTERS`, a `text` in the name, and the cursor as `before_time` and `before_id`.
+    `filters` has parameters of `_FILTERS`, and the cursor as `before_time` and `before_id`.
     """
     organisations = {f"organisation_{number}": name for number, name in enumerate(sorted(caller.organisations))}
     query = _query(wanted, frozenset(filters), tuple(organisations), connection.dialect.name)
-    rows = {"start": wanted.view.start, "count": count, "end": wanted.view.start + count}
-    return find_assets(connection, query, {**filters, **organisations, **rows, **caller_values(caller, now)})
+    values = {**filters, **organisations, **caller_values(caller, now)}
+    return [read_brief(row) for row in connection.execute(query, values).all()]
 
 
 @lru_cache(_KEPT_QUERIES)
@@ -76,18 +78,16 @@ def _query(wanted: Search, given: frozenset[str], organisations: tuple[str, ...]
         conditions.append(sa.tuple_(assets.c.created, assets.c.id) < _BEFORE)
     conditions += [READABLE, NOT_ERASED | (assets.c.owner == CALLER) if wanted.with_own_erased else NOT_ERASED]
 
-    ordered = sa.select(assets.c.id).order_by(*order).limit(sa.bindparam("end"))
+    ordered = sa.select(assets.c.id).order_by(*order).limit(written(wanted.view.start + wanted.count))
     ways = ways_to_read([sa.bindparam(name) for name in organisations])
     firsts = [ordered.where(way, *conditions).subquery() for way in ways]
     ids = sa.union(*(sa.select(first.c.id) for first in firsts))
-    query = sa.select(assets).where(assets.c.id.in_(ids)).order_by(*order)
-    return query.offset(sa.bindparam("start")).limit(sa.bindparam("count"))
+    query = sa.select(*assets.c[BRIEF_COLUMNS]).where(assets.c.id.in_(ids)).order_by(*order)
+    return query.offset(written(wanted.view.start)).limit(written(wanted.count))
 
 
 def _conditions(wanted: Search, given: frozenset[str], dialect: str) -> list[sa.ColumnElement[bool]]:
     found = [ACKNOWLEDGED, *(condition for parameter, condition in _FILTERS.items() if parameter in given)]
-    if "text" in given:
-        found.append(names.has_text(dialect))
     found += [search.matches(condition, READABLE, dialect) for condition in wanted.conditions]
     finds_examples = wanted.conditions or "digest" in given or "content_root" in given
     if not finds_examples:

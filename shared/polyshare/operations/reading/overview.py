@@ -9,8 +9,8 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import Listed, Status
-from polyshare.catalogue.lists import in_list, one_of
 from polyshare.catalogue.moves import current_aliases
+from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import assets, field_values
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
@@ -51,7 +51,7 @@ class View:
     translations: bool = True  # also those whose model the caller can read
     state: str = ""  # of STATES
     by: str = ""  # of ORDERS
-    start: int = field(default=0, compare=False)  # rows to skip, in a sorted list; not part of the statement
+    start: int = 0  # rows to skip: sorted lists have no cursor
 
     def __post_init__(self) -> None:
         if self.state and self.state not in STATES:

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
+from functools import lru_cache
 
 import sqlalchemy as sa
 
 from polyshare.api import Queue, QueuedJob, Stage, Status
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
-from polyshare.catalogue.lists import one_of
 from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage
+from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, Kind, Role
@@ -22,6 +24,7 @@ from polyshare.operations.rule import READABLE, caller_values, translates
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _MOST_JOBS = 1000
+_KEPT_LOGS = 128
 
 _MINE: sa.BindParameter[str] = sa.bindparam("asset")
 _STAGES = sa.select(stages).where(stages.c.asset == _MINE).order_by(stages.c.row)
@@ -72,7 +75,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         if facts.job_state == JobState.QUEUED:
             position = connection.scalar(_POSITION, {"job": facts.job})
     log = facts.log_tail if facts.job is not None and asset.erased is None else ""
-    newest = [{}, *read_metrics(log[-_NEWEST:])][-1]
+    newest = _newest_metrics(log[-_NEWEST:])
     return Status(
         id=asset.id,
         kind=asset.kind.label,
@@ -131,6 +134,13 @@ def queue(ports: Ports, caller: Caller) -> Queue:
         asset_and_name = (row.id, row.name) if row.shown else ()
         jobs_shown.append(QueuedJob(row.organisation, row.action, row.state, row.created, row.place, *asset_and_name))
     return Queue(jobs_shown, truncated=len(rows) > _MOST_JOBS)
+
+
+@lru_cache(_KEPT_LOGS)
+def _newest_metrics(log: str) -> Mapping[str, float]:
+    """Clients poll more often than a log changes."""
+    steps = list(read_metrics(log))
+    return steps[-1] if steps else {}
 
 
 def _is_erasure_complete(connection: sa.Connection, asset: Asset) -> bool:

@@ -18,7 +18,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
-from polyshare.catalogue.lists import in_list, one_of
+from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import MOVE_ENTRY, assets, stages, transactions, writes
 from polyshare.context import Ports
 from polyshare.errors import Unavailable

@@ -9,7 +9,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import Evaluate, RegisterModel, Translate
-from polyshare.catalogue.lists import in_list, one_of
+from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.domain.assets import Action, Kind
 from polyshare.errors import Invalid

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, find_asset
-from polyshare.catalogue.lists import one_of
+from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import assets, grants
 from polyshare.domain.assets import Caller, Kind, Role, State, Visibility
 from polyshare.errors import Conflict

@@ -10,7 +10,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue import outbox
-from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.catalogue.assets import Asset, get_assets
 from polyshare.catalogue.tables import assets, deliveries, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Kind
@@ -38,7 +38,7 @@ def announce(
     hooks = [hook for hook in connection.execute(ENABLED, {"now": now}) if event in hook.events]
     if not hooks:
         return
-    found = find_assets(connection, sa.select(assets).where(assets.c.id.in_(ids)).order_by(assets.c.id))
+    found = get_assets(connection, ids)
     models = models_of(connection, found)
     concerned = [*ids, *(model.id for model in models.values())]
 

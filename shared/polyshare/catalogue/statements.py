@@ -1,4 +1,4 @@
-"""Conditions on lists, for statements that are built once.
+"""Parts of statements that are built once.
 
 SQLAlchemy takes longer to build a statement than the database takes to run it. So a frequent statement is a constant
 with bound parameters. With `Column.in_`, SQLAlchemy would still rewrite the SQL for each run; these conditions have the
@@ -21,7 +21,16 @@ _IN: operators.custom_op[bool] = operators.custom_op("IN", precedence=5, is_comp
 
 def one_of(column: sa.ColumnElement[Any], constants: Collection[str | int]) -> sa.ColumnElement[bool]:
     """The column has one of these values, of which there is at least one."""
-    return column.in_([sa.literal(constant, column.type) for constant in constants])
+    return column.in_([written(constant) for constant in constants])
+
+
+def written(constant: str | int) -> sa.ColumnElement[Any]:
+    """A word or number as part of the SQL. Unlike a parameter, it counts in a plan that the database reuses."""
+    if isinstance(constant, int):
+        return sa.literal_column(f"{constant:d}", sa.Integer)
+    if not constant.replace(" ", "_").isidentifier():
+        raise ValueError(f"{constant!r} must be a parameter")
+    return sa.literal_column(f"'{constant}'", sa.Text)
 
 
 def in_list(column: sa.ColumnElement[str], parameter: str) -> sa.ColumnElement[bool]:

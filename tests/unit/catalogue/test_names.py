@@ -1,0 +1,34 @@
+"""The search by a part of the name finds the same assets as Python's `in`, in both databases."""
+
+import random
+
+import pytest
+
+from polyshare.operations.reading import listing as module
+from polyshare.operations.reading.listing import listing
+from tests.support.seed import SEED
+from tests.support.world import ALICE, CAROL, World
+
+ODD_TEXTS = ('"', 'a"b', "a%", "%", "a b", "a*", "a OR b", "a/_", "ä", "'", "\\", "name:a")
+
+
+@pytest.fixture
+def world(database):
+    world = World(settings={"database": database})
+    yield world
+    world.catalogue.close()
+
+
+@pytest.mark.parametrize("few", [500, 2])
+def test_any_part_of_a_name_is_found(world, monkeypatch, few):
+    monkeypatch.setattr(module, "_FEW_NAMES", few)
+    chance = random.Random(SEED)
+    names = ["a" + "".join(chance.choices("ab1._-", k=chance.randint(0, 5))) + "b" for _ in range(15)]
+    names += names[:3]  # second versions
+    for name in names:
+        world.dataset({"a": b"1"}, name=name, inline=True)
+        world.dataset({"a": b"1"}, CAROL, name=f"{name}1", inline=True)
+    parts = {name[start:end] for name in names for start in range(3) for end in range(start + 1, len(name) + 1)}
+    for text in (*chance.sample(sorted(parts), 40), "AB", "bbbbbbbb", *ODD_TEXTS):
+        found = [asset.name for asset in listing(world.ports, ALICE, q=text).assets]
+        assert found == [name for name in reversed(names) if text.lower() in name], text
