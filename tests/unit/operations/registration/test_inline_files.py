@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sqlite3
 from base64 import b64encode
 from typing import Any
 
@@ -51,19 +52,22 @@ def test_repeated_request_stores_inline_files_after_a_store_outage(world: World)
 
 
 def test_registration_lost_in_a_power_failure_is_recovered(world: World) -> None:
-    frozen: list[bytes] = []
+    frozen = sqlite3.connect(":memory:")
     put = world.store.put
 
     def put_and_remember(bucket: Bucket, *arguments: Any, **options: Any) -> bool:
         if bucket is Bucket.JOURNAL:  # the last state on disk before the power failure
             with world.catalogue.reading() as connection:
-                frozen.append(connection.connection.driver_connection.serialize())
+                connection.connection.driver_connection.backup(frozen)
         return put(bucket, *arguments, **options)
 
     world.store.put = put_and_remember  # type: ignore[method-assign]
     answered = world.dataset({"a": b"1"}, name="digits", inline=True)
+    world.store.put = put  # type: ignore[method-assign]
     with world.catalogue.reading() as connection:
-        connection.connection.driver_connection.deserialize(frozen[0])
+        live = connection.connection.driver_connection
+    frozen.backup(live)  # after `deserialize`, SQLite can crash in a statement that it has prepared before
+    frozen.close()
     assert world.row(assets, answered.id).state == "registering"
     world.settle(sweeps=1)
     row = world.row(assets, answered.id)
