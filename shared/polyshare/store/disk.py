@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import shutil
+import stat
 import threading
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 from polyshare.disk.private_files import sync
@@ -14,6 +17,8 @@ from polyshare.errors import Unavailable
 _COARSE = 1.0  # seconds by which a file's time can lag behind
 _SECONDS = 60.0  # a sync can write gigabytes
 _RESERVE = 0.01  # SeaweedFS stops writing when less than this share of its disk is free
+_SYNCS_AT_ONCE = 8  # one object changes about five files, and the disk commits concurrent syncs together
+_Version = tuple[int, int, int]  # of a file: inode, size, and time of modification
 
 
 def free_bytes(folder: str) -> int:
@@ -30,23 +35,52 @@ class Disk:
 
     def __init__(self, folder: str, bucket: str) -> None:
         self._folder, self._volumes, self._lock, self._flushed = folder, f"{bucket}_", threading.Lock(), 0.0
-        self._synced: dict[str, tuple[int, int, int]] = {}  # recently changed files, as they were before their sync
+        self._synced: dict[str, _Version] = {}  # recently changed files, as they were before their sync
+        self._threads = ThreadPoolExecutor(_SYNCS_AT_ONCE, thread_name_prefix="sync")
 
     def flush(self) -> None:
         """Earlier writes survive a power failure after this."""
         with self._lock:
-            began, synced = time.time(), {}
-            for folder, _, names in os.walk(self._folder):
-                if folder == self._folder:
-                    names = [name for name in names if name.startswith(self._volumes)]
-                for path in (folder, *(f"{folder}/{name}" for name in names)):
-                    with suppress(FileNotFoundError):  # the store tidies up
-                        if (status := os.stat(path)).st_mtime >= self._flushed:
-                            synced[path] = status.st_ino, status.st_size, status.st_mtime_ns
-                            # SeaweedFS only appends, so a write changes a file's size, even if not its time.
-                            if path == folder or synced[path] != self._synced.get(path):
-                                sync(path)
-            self._flushed, self._synced = began - _COARSE, synced
+            began = time.time()
+            recent, due = {}, []
+            for path in self._paths():
+                with suppress(FileNotFoundError):  # the store tidies up
+                    status = os.stat(path)
+                    if status.st_mtime < self._flushed:
+                        continue
+                    recent[path] = status.st_ino, status.st_size, status.st_mtime_ns
+                    # SeaweedFS only appends, so a write changes a file's size, even if not its time.
+                    if stat.S_ISDIR(status.st_mode) or recent[path] != self._synced.get(path):
+                        due.append(path)
+            list(self._threads.map(_sync_if_present, due))
+            self._flushed, self._synced = began - _COARSE, recent
+
+    def _paths(self) -> Iterator[str]:
+        """The store's folder, the bucket's volumes in it, and everything in its subfolders."""
+        yield self._folder
+        for entry in _entries(self._folder):
+            if entry.is_dir(follow_symlinks=False) or entry.name.startswith(self._volumes):
+                yield from _tree(entry)
+
+
+def _tree(entry: os.DirEntry[str]) -> Iterator[str]:
+    """The paths of a file, or of a folder and its contents. os.walk takes twice as long."""
+    yield entry.path
+    if entry.is_dir(follow_symlinks=False):
+        for inner in _entries(entry.path):
+            yield from _tree(inner)
+
+
+def _entries(folder: str) -> list[os.DirEntry[str]]:
+    try:
+        return list(os.scandir(folder))
+    except FileNotFoundError:
+        return []
+
+
+def _sync_if_present(path: str) -> None:
+    with suppress(FileNotFoundError):
+        sync(path)
 
 
 class RemoteDisk:

@@ -47,6 +47,7 @@ from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased
 from polyshare.telemetry.tracing import traceparent
 
 _CHECK_SECONDS = 20.0  # in one request
+_UPLOAD = sa.select(uploads).where(uploads.c.id == sa.bindparam("asset"))
 
 
 def progress(
@@ -61,7 +62,7 @@ def progress(
         row = get_asset(connection, asset)
         if row.state not in UNACKNOWLEDGED:
             return registered(row)
-        upload = connection.execute(sa.select(uploads).where(uploads.c.id == asset)).one()
+        upload = connection.execute(_UPLOAD, {"asset": asset}).one()
     try:
         return _advance(ports, row, upload, absent, inline)
     except (Conflict, NotFound):
@@ -114,7 +115,7 @@ def confirm(ports: Ports, asset: str, caller: Caller | None = None) -> Registere
             row = uploading(connection, caller, asset)
         else:
             row = get_asset(connection, asset)
-        upload = connection.execute(sa.select(uploads).where(uploads.c.id == asset)).first()
+        upload = connection.execute(_UPLOAD, {"asset": asset}).first()
     if is_reserved(row):
         raise Conflict(f"{asset} is only reserved: register its files before you confirm them")
     try:

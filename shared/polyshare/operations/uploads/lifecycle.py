@@ -22,6 +22,7 @@ from polyshare.operations.uploads.parts import Wanted, complete_multipart, forge
 from polyshare.ports import Bucket
 
 _FIRST, _FIRST_BYTES = 100, 256 * 1024 * 1024  # limits for the files whose URLs are in the first answer
+_CLOSE = uploads.update().where(uploads.c.id == sa.bindparam("upload")).values(closed=True)
 
 
 def open_upload(
@@ -185,7 +186,7 @@ def _complete(ports: Ports, multipart: sa.Row[Any] | None, entry: Entry) -> bool
 
 def close(connection: sa.Connection, upload: str) -> None:
     """Close an upload to further files."""
-    connection.execute(uploads.update().where(uploads.c.id == upload).values(closed=True))
+    connection.execute(_CLOSE, {"upload": upload})
 
 
 def drop(ports: Ports, organisation: str, upload: str) -> None:
