@@ -18,7 +18,7 @@ from polyshare.api import InboxCredentials
 from polyshare.auth.request_counter import RequestCounter
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.catalogue import Catalogue
-from polyshare.catalogue.relay import Relay, gather
+from polyshare.catalogue.relay import Pacer, Relay
 from polyshare.context import Ports
 from polyshare.disk.private_files import read_secret
 from polyshare.errors import Misconfigured
@@ -83,7 +83,7 @@ def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
         runner=cache(lambda: _runner(settings)),
         ledger=cache(lambda: _ledger(settings)),
         inbox_credentials=lambda organisation: _inbox_credentials(settings, inbox_keys, organisation),
-        gather=gather,
+        gather=Pacer().gather,
         free_bytes=lambda: free_bytes(settings.s3_folder) if settings.s3_folder else None,
         count_request=RequestCounter().count,
         telemetry=telemetry,

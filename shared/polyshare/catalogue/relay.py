@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
 
 from polyshare.catalogue.outbox import deliver
 from polyshare.context import Ports
+
+_BURST_SECONDS = 1.0  # of pauses, which a process saves up while it is idle
 
 
 def pace(count: int) -> float:
@@ -16,11 +19,33 @@ def pace(count: int) -> float:
     return min(0.25 + count / 50, 1.0)
 
 
+class Pacer:
+    """Spaces batches by `pace`. After an idle time, a few need no pause, such as those of a job's consecutive steps."""
+
+    def __init__(self) -> None:
+        self._next = -math.inf  # earliest time of the next batch, on the monotonic clock
+
+    def record(self, count: int, seconds_ago: float = 0.0) -> None:
+        """Note a batch of `count` items."""
+        began = time.monotonic() - seconds_ago
+        saved_up = min(max(began - self._next, 0.0), _BURST_SECONDS)
+        self._next = began + pace(count) - saved_up
+
+    def pause(self) -> float:
+        """Seconds until the next batch."""
+        return max(0.0, self._next - time.monotonic())
+
+    def gather(self, began: float, count: int) -> None:
+        """Sleep until the next batch is due, but never longer than `pace`, even if the clock is changed."""
+        self.record(count, seconds_ago=max(0.0, time.time() - began))
+        time.sleep(self.pause())
+
+
 class Relay:
     """Sends the outbox after a commit, in background threads. `sweep` sends events that fail here.
 
-    There are several threads, so that a slow subscriber does not delay other events. The first event is sent at once;
-    events that follow within `pace` are sent as a batch.
+    There are several threads, so that a slow subscriber does not delay other events. The first events are sent at once;
+    under load, they are sent in batches (`Pacer`).
     """
 
     _THREADS = 4
@@ -30,8 +55,8 @@ class Relay:
         self.ports: Ports | None = None
         self._changed = threading.Condition()
         self._due = False
-        self._pausing = False  # a thread waits for `_next`, to send a batch
-        self._next = 0.0  # earliest time of the next batch, on the monotonic clock
+        self._pausing = False  # a thread waits for the pacer, to send a batch
+        self._pacer = Pacer()
         self._idle = 0
         self._threads: list[threading.Thread] = []
         self._closing = False
@@ -59,7 +84,7 @@ class Relay:
         while self._wait():
             try:
                 while self.ports is not None and (sent := deliver(self.ports)) and not self._closing:
-                    self._next = time.monotonic() + pace(sent)
+                    self._pacer.record(sent)
             except Exception:  # one event must not stop the relay; sweep sends it again
                 logging.getLogger("polyshare").exception("the relay could not deliver")
 
@@ -71,10 +96,9 @@ class Relay:
             self._idle -= 1
             if not self._closing:
                 self._pausing = True
-                self._changed.wait(max(0.0, self._next - time.monotonic()))
+                self._changed.wait(self._pacer.pause())
             due = self._due
             self._pausing = self._due = False
-            self._next = time.monotonic() + pace(0)
             return due
 
 
@@ -84,8 +108,3 @@ def send_now(ports: Ports) -> None:
         deliver(ports)
     except Exception:
         logging.getLogger("polyshare").exception("events could not be delivered")
-
-
-def gather(began: float, count: int) -> None:
-    """Sleep until the next batch is due, but never longer than `pace`, even if the clock is changed."""
-    time.sleep(min(max(0.0, began + pace(count) - time.time()), pace(count)))

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from polyshare.catalogue import relay as module
-from polyshare.catalogue.relay import Relay, pace
+from polyshare.catalogue.relay import Pacer, Relay, pace
 
 PATIENCE = 20.0
 
@@ -87,6 +87,18 @@ def test_failed_deliveries_do_not_end_relay_threads(sent: FakeOutbox, monkeypatc
     sent.commit(ours)
     sent.until(Relay._THREADS + 2)
     ours.close()
+
+
+def test_only_the_first_batches_after_an_idle_time_need_no_pause() -> None:
+    pacer = Pacer()
+    for _ in range(3):
+        pacer.record(1)
+        assert pacer.pause() == 0
+    for _ in range(1000):
+        pacer.record(1)
+    assert pacer.pause() <= pace(1)
+    pacer.record(1000)
+    assert 0 < pacer.pause() <= pace(1000)
 
 
 def test_pause_grows_with_load_up_to_a_limit() -> None:
