@@ -1,4 +1,4 @@
-"""The start of a server's process."""
+"""The start of a function's or a job's process. Some environments contain this module, so their digests cover it."""
 
 from __future__ import annotations
 

@@ -6,11 +6,18 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import estimator_answers
-import estimator_inputs
-import estimator_parts
-import harness
-import saved_file
+from polyshare.starting import lasting_imports
+
+with lasting_imports():
+    # First: for each of its functions, the import of skops searches all earlier modules.
+    import scipy.special  # noqa: F401
+
+    # isort: split
+    import estimator_answers
+    import estimator_inputs
+    import estimator_parts
+    import harness
+    import saved_file
 
 
 def load(folder: Path, file: str) -> harness.Ready:

@@ -11,6 +11,7 @@ from typing import Any
 from harness import Unsupported, caveats
 
 from polyshare.pickles import versions
+from polyshare.starting import lasting_imports
 
 
 def load(path: Path) -> tuple[Any, dict[str, Any]]:
@@ -29,7 +30,8 @@ def _read(path: Path) -> tuple[Any, dict[str, Any]]:
         is_skops = file.read(4) == b"PK\x03\x04"
     try:
         if is_skops:
-            import skops.io
+            with lasting_imports():
+                import skops.io
 
             # Trusting these types is safe only in this sandbox. The certificate lists them.
             types = sorted(skops.io.get_untrusted_types(file=path))
@@ -52,7 +54,7 @@ def check_versions(path: Path) -> list[str]:
         saved = versions.saved_with(file)
     here = {}
     for name in filter(saved.get, saved):
-        with suppress(ImportError):
+        with suppress(ImportError), lasting_imports():
             here[name] = importlib.import_module("sklearn" if name == "scikit-learn" else name).__version__
     if other := versions.differing(saved, here, parts=2):
         theirs, ours = (" and ".join(f"{name} {one[name]}" for name in other) for one in (saved, here))

@@ -134,9 +134,8 @@ def programs(folder: Path) -> dict[str, Path]:
     shared = folder / SHARED
     patterns = shared.read_text("utf-8").split() if shared.is_file() else []
     for pattern in patterns:
-        if pattern.startswith("polyshare."):  # a package of the library keeps its folders
-            package = Path(str(importlib.resources.files(pattern)))
-            found |= {path.relative_to(package.parents[1]).as_posix(): path for path in package.rglob("*.py")}
+        if pattern.startswith("polyshare."):
+            found |= _library_files(pattern.removeprefix("polyshare."))
             continue
         matches = sorted(folder.parent.glob(pattern))
         if not matches:
@@ -218,6 +217,13 @@ def _home(reference: str, cache: Path) -> Path:
 def _root() -> Path:
     packaged = Path(str(importlib.resources.files("polyshare"))) / "environments"
     return packaged if packaged.is_dir() else packaged.parents[1] / "environments"
+
+
+def _library_files(name: str) -> dict[str, Path]:
+    """The files of a package or a module of the library, which keep their folders."""
+    library = Path(str(importlib.resources.files("polyshare")))
+    paths = (library / name).rglob("*.py") if (library / name).is_dir() else [library / f"{name}.py"]
+    return {path.relative_to(library.parent).as_posix(): path for path in paths}
 
 
 def _files(folder: Path) -> list[tuple[str, bytes]]:

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import ast
 import fcntl
 import hashlib
 import multiprocessing
@@ -57,6 +58,17 @@ def own(tmp_path: Path) -> Path:
         for file in programs:
             (tmp_path / name / file).write_text(f"# {name}")
     return tmp_path / "own"
+
+
+@pytest.mark.parametrize(
+    ("name", "program"),
+    [("sklearn", "train.py"), ("translator-sklearn", "translate.py"), ("translator-sklearn", "predict.py")],
+)
+def test_programs_of_sklearn_import_in_the_fast_order(name: str, program: str) -> None:
+    programs = environment.programs(environment.environment_folder(name))
+    assert programs["polyshare/starting.py"].is_file()
+    (block,) = (node for node in ast.parse(programs[program].read_text()).body if isinstance(node, ast.With))
+    assert ast.unparse(block).startswith("with lasting_imports():\n    import scipy.special\n")
 
 
 def test_digest_covers_shared_programs(own: Path) -> None:
