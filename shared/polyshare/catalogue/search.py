@@ -150,7 +150,7 @@ def _exact_number(condition: Condition, readable: sa.ColumnElement[bool]) -> sa.
     if isinstance(read_metadata(condition.value), str):
         spelled = sa.select(other.c.asset).join(assets, assets.c.id == other.c.asset).correlate(None)
         spelled = spelled.where(other.c.name == condition.name, other.c.text == condition.value, readable)
-        number = sa.case((~spelled.exists(), number))
+        number = sa.case((~spelled.limit(1).cte().select().exists(), number))
     return sa.case((field.name.startswith(_METRIC, autoescape=True), _field_number()), else_=number)
 
 

@@ -6,11 +6,11 @@ import sqlalchemy as sa
 
 from polyshare.api import Descendant, Governed
 from polyshare.catalogue.assets import Asset, read_asset
-from polyshare.catalogue.moves import CURRENT_MOVES
+from polyshare.catalogue.moves import current_aliases
 from polyshare.catalogue.tables import aliases, assets, audit, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, alias_reference
-from polyshare.operations.access import find_to_govern
+from polyshare.operations.access import find_to_govern, readable_among
 from polyshare.operations.evaluation_rule import (
     GOVERNABLE_WITH_EVALUATIONS,
     READABLE_EVALUATION,
@@ -19,6 +19,7 @@ from polyshare.operations.evaluations.pins import served_translation
 from polyshare.operations.rule import READABLE, caller_values, models_of, standing
 
 _MOST_LISTED = 1000
+_HAD_ALIAS = sa.exists().where(aliases.c.asset == assets.c.id)
 
 
 def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
@@ -34,9 +35,9 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
         rows = connection.execute(query.limit(_MOST_LISTED), values).all()
         seen = standing(connection, caller, [read_asset(row) for row in rows])
         count = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*below)).scalar_one()
-        is_served = assets.c.id.in_(_models_that_serve(connection, asset, now))
-        known_ids = sa.select(assets.c.id).where(affected, known).union(sa.select(assets.c.id).where(is_served, known))
-        pointing = connection.execute(CURRENT_MOVES.where(aliases.c.asset.in_(known_ids)), values).all()
+        holders = connection.scalars(sa.select(assets.c.id).where(affected, _HAD_ALIAS, known), values).all()
+        serving = readable_among(connection, caller, _models_that_serve(connection, asset, now), now)
+        pointing = current_aliases(connection, [*holders, *serving])
         reads = connection.execute(
             sa.select(audit.c.subject, audit.c.detail["organisation"].as_string().label("organisation"))
             .where(audit.c.action == "read", audit.c.asset.in_(sa.select(assets.c.id).where(affected, governs)))

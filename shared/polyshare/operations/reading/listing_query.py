@@ -67,7 +67,7 @@ def select_page(
 
 @lru_cache(_KEPT_QUERIES)
 def _query(wanted: Search, given: frozenset[str], organisations: tuple[str, ...], dialect: str) -> sa.Select[Any]:
-    """Each way to read an asset has a subquery, which can use its own index."""
+    """Each way to read an asset has a query, which can use its own index. Older SQLite can't nest them deeper."""
     order, conditions = wanted.view.order(), _conditions(wanted, given, dialect)
     if wanted.sort:
         number = search.number_of(wanted.sort, dialect)
@@ -80,7 +80,7 @@ def _query(wanted: Search, given: frozenset[str], organisations: tuple[str, ...]
 
     ordered = sa.select(assets.c.id).order_by(*order).limit(written(wanted.view.start + wanted.count))
     ways = ways_to_read([sa.bindparam(name) for name in organisations])
-    firsts = [ordered.where(way, *conditions).subquery() for way in ways]
+    firsts = [ordered.where(way, *conditions).cte() for way in ways]
     ids = sa.union(*(sa.select(first.c.id) for first in firsts))
     query = sa.select(*assets.c[BRIEF_COLUMNS]).where(assets.c.id.in_(ids)).order_by(*order)
     return query.offset(written(wanted.view.start)).limit(written(wanted.count))
