@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mypy import api
 
-from polyshare.sandbox.environment import environment_folder, names, programs
+from polyshare.sandbox.definitions import environment_folder, names, programs
 
 CONFIG = Path(__file__).with_suffix(".ini")
 

@@ -55,6 +55,6 @@ jobs:
           done
       - name: Job environments
         run: |
-          for name in $(.venv/bin/python -c 'from polyshare.sandbox.environment import names; print(*names())'); do
+          for name in $(.venv/bin/python -c 'from polyshare.sandbox.definitions import names; print(*names())'); do
             infra/images/build.sh "uv:$name" "$REGISTRY/env-"
           done

@@ -29,7 +29,8 @@ if [[ $image == uv:* ]]; then
   digest=$(python - "${image#uv:}" "$context/programs" <<'END'
 import sys
 from pathlib import Path
-from polyshare.sandbox.environment import copy_files, folder_digest
+from polyshare.sandbox.definitions import folder_digest
+from polyshare.sandbox.environment import copy_files
 
 copy_files(sys.argv[1], Path(sys.argv[2]))
 print(folder_digest(Path(sys.argv[2])).hex()[:32])

@@ -13,7 +13,7 @@ from unittest import mock
 import msgspec
 
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests
-from polyshare.sandbox import environment
+from polyshare.sandbox import definitions
 from tests.guarantees.devices import MAX_AGE, Device
 from tests.guarantees.registry import ALIAS, ALLOWED, FILES, SECRET_COLUMN, Registry, Translation, evaluate_once
 from tests.support.vouched_registry import vouched_registry
@@ -21,7 +21,7 @@ from tests.support.world import ADMIN, ALICE, CAROL
 
 LENGTHS = 5, 10, 15, 30  # steps between the first release and the recovery
 _REFUSALS = (Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests)
-_folder_digest = functools.cache(environment.folder_digest)  # the environments don't change during a run
+_folder_digest = functools.cache(definitions.folder_digest)  # the environments don't change during a run
 _NAME = "acme%2Flate"
 _WEIGHTS = {
     "release": 3, "translate": 3, "evaluate": 3, "run_job": 3, "run_jobs": 2, "require": 1, "unrequire": 0.3,
@@ -45,7 +45,7 @@ def play(seed):
         stack.enter_context(mock.patch.object(logging.getLogger("polyshare"), "disabled", True))
         server, profile = stack.enter_context(vouched_registry(folder / "registry"))
         stack.enter_context(mock.patch.object(time, "time", server.clock.now))
-        stack.enter_context(mock.patch.object(environment, "folder_digest", _folder_digest))
+        stack.enter_context(mock.patch.object(definitions, "folder_digest", _folder_digest))
         stack.enter_context(mock.patch("tests.fakes.runner.evaluate", evaluate_once))
         stack.enter_context(mock.patch("tests.fakes.runner.perform", return_value=FILES[True]))
         registry = Registry(server, folder / "registry")

@@ -15,7 +15,7 @@ from polyshare.errors import Invalid, Unavailable
 from polyshare.hardware.providers import PROVIDERS, Target, named
 from polyshare.hardware.run import InputPath, NotRun, RunResult
 from polyshare.hardware.run import run as run_model
-from polyshare.sandbox import environment
+from polyshare.sandbox import definitions
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.gpus import gpu_devices
 from polyshare.sandbox.limits import Limits
@@ -161,7 +161,7 @@ def test_cuda_runs_all_nodes_on_the_gpu(model, tmp_path: Path) -> None:
 
 
 def test_every_runtime_build_includes_the_verify_programs() -> None:
-    own = environment.programs(environment.environment_folder("gate"))
+    own = definitions.programs(definitions.environment_folder("gate"))
     for provider in PROVIDERS.values():
-        folder = environment.environment_folder(provider.environment.removeprefix("uv:"))
-        assert {name for name, _ in environment._files(folder)} == {*own, environment.LOCK}
+        folder = definitions.environment_folder(provider.environment.removeprefix("uv:"))
+        assert {name for name, _ in definitions.covered_files(folder)} == {*own, definitions.LOCK}

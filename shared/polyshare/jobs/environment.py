@@ -1,13 +1,6 @@
 """The name of polyshare.sandbox.environment in programs for 298dfcf."""
 
-from polyshare.sandbox.environment import (
-    digest_of,
-    environment_folder,
-    folder_digest,
-    machine_class,
-    names,
-    prepare,
-    resolve,
-)
+from polyshare.sandbox.definitions import environment_folder, folder_digest, names
+from polyshare.sandbox.environment import digest_of, machine_class, prepare, resolve
 
 __all__ = ["digest_of", "environment_folder", "folder_digest", "machine_class", "names", "prepare", "resolve"]

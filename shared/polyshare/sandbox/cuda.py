@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from polyshare.errors import NotFound
-from polyshare.sandbox import environment
+from polyshare.sandbox import definitions, environment
 from polyshare.sandbox.gpus import GraphicsCard
 
 # The folders of the environments that run CUDA 13 on a GPU. translator-torch has the wheels too, but uses the CPU.
@@ -29,7 +29,7 @@ def uses_cuda_13(reference: str) -> bool:
     except NotFound:
         return False
     name = pinned.removeprefix("uv:").partition("@")[0]
-    return environment.environment_folder(name).name in ENVIRONMENTS
+    return definitions.environment_folder(name).name in ENVIRONMENTS
 
 
 def is_old(card: GraphicsCard) -> bool:

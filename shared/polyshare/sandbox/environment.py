@@ -1,8 +1,7 @@
 """Pinned environments: `uv:<name>` is a hash-locked Python environment, `oci:<image>` a container image by digest.
 
-A `uv:` environment is made from a folder of shared/environments: its lock and its programs. Its digest covers exactly
-these files. The cache keeps them by digest, so that a job still runs in the environment that its record names after an
-upgrade.
+The cache keeps the files of `uv:` environments by digest, so that a job still runs in the environment that its record
+names after an upgrade.
 """
 
 from __future__ import annotations
@@ -10,7 +9,6 @@ from __future__ import annotations
 import fcntl
 import functools
 import hashlib
-import importlib.resources
 import json
 import os
 import platform
@@ -21,20 +19,17 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-import rfc8785
-
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.sandbox import image_tags
-from polyshare.sandbox.installer import LOCK, WHEELS, install, make_readable
+from polyshare.sandbox.definitions import LOCK, NAME, covered_files, environment_folder, folder_digest, names, pin
+from polyshare.sandbox.installer import WHEELS, install, make_readable
 from polyshare.sandbox.isolation import container, host
 from polyshare.sandbox.processor import cpu_level
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
 from polyshare.sandbox.supervision import scratch
 from polyshare.transport.destinations import Destinations
 
-SHARED = "programs.txt"  # programs of other folders, one pattern per line, such as trainer/*.py or polyshare.data
 SOURCES = "sources"  # the cache's folder of locks and programs
-_NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?")
 _IMAGE = re.compile(  # the grammar of distribution/reference, with host and name in lower case
     r"[a-z0-9][a-z0-9._-]*(:[0-9]{1,5}(?=/))?(/[a-z0-9][a-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?"
     r"(@sha256:[0-9a-f]{64})?"
@@ -53,11 +48,7 @@ def resolve(reference: str, registries: str | None = None) -> str:
     if not colon or kind not in ("uv", "oci") or not rest or len(reference) > 500 or not reference.isprintable():
         raise Invalid(f"{reference[:200]!r} is not an environment: write uv:<name> (such as uv:sklearn) or oci:<image>")
     if kind == "uv":
-        name, _, pinned = rest.partition("@")
-        current = f"uv:{name}@sha256:{folder_digest(environment_folder(name)).hex()}"
-        if pinned and reference != current:
-            raise NotFound(f"{reference} is not in this installation: it has {current}")
-        return current
+        return pin(reference)
     if not _IMAGE.fullmatch(rest):  # neither an option of the engine nor a file of this machine
         raise Invalid(f"{reference[:200]!r} does not name an image: write oci:registry/name:tag or …@sha256:<digest>")
     if _PINNED.fullmatch(reference):
@@ -93,22 +84,6 @@ def releases_with(reference: str) -> list[str]:
     return [version for version, references in released.items() if reference in references]
 
 
-def environment_folder(name: str) -> Path:
-    """The folder of `uv:<name>`: <name> or trainer-<name> in shared/environments. Raises NotFound."""
-    if _NAME.fullmatch(name):
-        renamed = re.sub("^verify", "gate", name)  # its name in format 1
-        for folder in (_root() / renamed, _root() / f"trainer-{name}"):
-            if (folder / LOCK).is_file():
-                return folder
-    known = ", ".join(f"uv:{known}" for known in names() if not known.startswith(("gate", "translator")))
-    raise NotFound(f"there is no environment uv:{name[:100]}; there are {known or 'none'}")
-
-
-def names() -> list[str]:
-    """The names of all `uv:` environments in this installation."""
-    return sorted(lock.parent.name.removeprefix("trainer-") for lock in _root().glob(f"*/{LOCK}"))
-
-
 def versions(reference: str) -> dict[str, str]:
     """The packages of a `uv:` environment for this Python and machine. Raises NotFound for one of another release."""
     from packaging.markers import Marker
@@ -124,38 +99,9 @@ def omitted(reference: str) -> list[str]:
     return re.findall(r"^([\w.-]+) ;", file.read_text("utf-8"), re.MULTILINE) if file.is_file() else []
 
 
-def programs(folder: Path) -> dict[str, Path]:
-    """The programs of an environment by file name: those in `folder`, and those that its programs.txt lists.
-
-    Raises ValueError if two files have the same name, or a line of programs.txt matches no file.
-    """
-    own = (*folder.glob("*.py"), *folder.glob("polyshare/**/*.py"))
-    found = {path.relative_to(folder).as_posix(): path for path in own}
-    shared = folder / SHARED
-    patterns = shared.read_text("utf-8").split() if shared.is_file() else []
-    for pattern in patterns:
-        if pattern.startswith("polyshare."):
-            found |= _library_files(pattern.removeprefix("polyshare."))
-            continue
-        matches = sorted(folder.parent.glob(pattern))
-        if not matches:
-            raise ValueError(f"{shared}: {pattern} matches no file")
-        for path in matches:
-            if path.name in found:
-                raise ValueError(f"{path} and {found[path.name]} have the same name in one environment: rename one")
-            found[path.name] = path
-    return found
-
-
-def folder_digest(folder: Path) -> bytes:
-    """The digest of an environment: SHA-256 of the RFC 8785 form of its sorted files and their SHA-256, 32 bytes."""
-    listed = [{"path": name, "sha256": hashlib.sha256(data).hexdigest()} for name, data in _files(folder)]
-    return hashlib.sha256(rfc8785.dumps(listed)).digest()
-
-
 def copy_files(name: str, target: Path) -> None:
     """Write the lock and the programs of `uv:<name>`, exactly the files that its digest covers, to a folder."""
-    for file, data in _files(environment_folder(name)):
+    for file, data in covered_files(environment_folder(name)):
         (target / file).parent.mkdir(parents=True, exist_ok=True)
         (target / file).write_bytes(data)
     make_readable(target)
@@ -214,28 +160,10 @@ def _home(reference: str, cache: Path) -> Path:
     return cache / f"{name}-{digest[:32]}-{_python_tag()}"
 
 
-def _root() -> Path:
-    packaged = Path(str(importlib.resources.files("polyshare"))) / "environments"
-    return packaged if packaged.is_dir() else packaged.parents[1] / "environments"
-
-
-def _library_files(name: str) -> dict[str, Path]:
-    """The files of a package or a module of the library, which keep their folders."""
-    library = Path(str(importlib.resources.files("polyshare")))
-    paths = (library / name).rglob("*.py") if (library / name).is_dir() else [library / f"{name}.py"]
-    return {path.relative_to(library.parent).as_posix(): path for path in paths}
-
-
-def _files(folder: Path) -> list[tuple[str, bytes]]:
-    """The lock and the programs, sorted by name: all that a run in the environment can see."""
-    found = {**programs(folder), LOCK: folder / LOCK}
-    return [(name, path.read_bytes()) for name, path in sorted(found.items())]
-
-
 def _parts(reference: str) -> tuple[str, str, str]:
     """Kind, name and digest of a pinned environment. The name is checked: it becomes part of a path or a command."""
     pinned = _PINNED.fullmatch(reference)
-    valid_name = _NAME if reference.startswith("uv:") else _IMAGE
+    valid_name = NAME if reference.startswith("uv:") else _IMAGE
     if pinned is None or not valid_name.fullmatch(pinned[2]):
         raise Invalid(f"{reference[:200]!r} is not pinned by its digest: resolve it first")
     return pinned[1], pinned[2], pinned[3]

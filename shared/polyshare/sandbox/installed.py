@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Conflict
-from polyshare.sandbox.environment import environment_folder, folder_digest, names, resolve
+from polyshare.sandbox.definitions import environment_folder, folder_digest, names
+from polyshare.sandbox.environment import resolve
 from polyshare.sandbox.installer import PACKAGES, WHEELS
 from polyshare.sandbox.supervision import scratch
 

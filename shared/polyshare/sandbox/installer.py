@@ -20,9 +20,9 @@ from dataclasses import asdict
 from pathlib import Path
 
 from polyshare.errors import Unavailable
+from polyshare.sandbox.definitions import LOCK
 from polyshare.sandbox.run import Wheel, ignore_log
 
-LOCK = "requirements.txt"
 WHEELS = "wheels.json"  # written last: a folder that has it is complete
 PACKAGES = ".packages"  # uv's cache. Environments link to its files; no other program does, so nothing changes them
 _SITE_PACKAGES = "venv/lib/python*/site-packages"

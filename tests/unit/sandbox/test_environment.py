@@ -20,7 +20,7 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.sandbox import environment, installer
+from polyshare.sandbox import definitions, environment, installer
 from polyshare.sandbox.run import ignore_log
 from tests.support import wheels
 from tests.support.paths import CACHE, ROOT
@@ -41,13 +41,13 @@ def test_environment_name_is_pinned_by_folder_digest() -> None:
 
 def test_digest_depends_only_on_lock_file_and_programs(tmp_path: Path) -> None:
     (tmp_path / "requirements.txt").write_text("a==1")
-    first = environment.folder_digest(tmp_path)
+    first = definitions.folder_digest(tmp_path)
     (tmp_path / "README.md").write_text("notes")
-    assert environment.folder_digest(tmp_path) == first
+    assert definitions.folder_digest(tmp_path) == first
     (tmp_path / "train.py").write_text("pass")
-    second = environment.folder_digest(tmp_path)
+    second = definitions.folder_digest(tmp_path)
     (tmp_path / "requirements.txt").write_text("a==2")
-    assert len({first, second, environment.folder_digest(tmp_path)}) == 3
+    assert len({first, second, definitions.folder_digest(tmp_path)}) == 3
 
 
 @pytest.fixture
@@ -65,20 +65,20 @@ def own(tmp_path: Path) -> Path:
     [("sklearn", "train.py"), ("translator-sklearn", "translate.py"), ("translator-sklearn", "predict.py")],
 )
 def test_programs_of_sklearn_import_in_the_fast_order(name: str, program: str) -> None:
-    programs = environment.programs(environment.environment_folder(name))
+    programs = definitions.programs(definitions.environment_folder(name))
     assert programs["polyshare/starting.py"].is_file()
     (block,) = (node for node in ast.parse(programs[program].read_text()).body if isinstance(node, ast.With))
     assert ast.unparse(block).startswith("with lasting_imports():\n    import scipy.special\n")
 
 
 def test_digest_covers_shared_programs(own: Path) -> None:
-    digests = [environment.folder_digest(own)]
+    digests = [definitions.folder_digest(own)]
     (own / "programs.txt").write_text("shared/a.py\n")
-    digests.append(environment.folder_digest(own))
+    digests.append(definitions.folder_digest(own))
     (own.parent / "shared" / "b.py").write_text("# not shared with own")
-    assert environment.folder_digest(own) == digests[-1]
+    assert definitions.folder_digest(own) == digests[-1]
     (own.parent / "shared" / "a.py").write_text("# changed")
-    assert environment.folder_digest(own) not in digests
+    assert definitions.folder_digest(own) not in digests
     assert len(set(digests)) == 2
 
 
@@ -86,13 +86,13 @@ def test_digest_covers_shared_programs(own: Path) -> None:
 def test_conflicting_or_missing_shared_programs_are_refused(own: Path, pattern: str, message: str) -> None:
     (own / "programs.txt").write_text(pattern)
     with pytest.raises(ValueError, match=message):
-        environment.programs(own)
+        definitions.programs(own)
 
 
-@pytest.mark.parametrize("name", environment.names())
+@pytest.mark.parametrize("name", definitions.names())
 def test_image_contains_exactly_the_digested_files(name: str, tmp_path: Path) -> None:
     environment.copy_files(name, tmp_path)
-    assert f"uv:{name}@sha256:{environment.folder_digest(tmp_path).hex()}" == environment.resolve(f"uv:{name}")
+    assert f"uv:{name}@sha256:{definitions.folder_digest(tmp_path).hex()}" == environment.resolve(f"uv:{name}")
 
 
 @pytest.mark.parametrize("reference", ["", "sklearn", "uv:", "pip:x", "uv:a\nb"])
@@ -124,8 +124,8 @@ def test_unpinned_or_invalid_references_are_not_prepared(name: str, tmp_path: Pa
 
 def test_environment_sources_are_kept_for_later_releases(tmp_path: Path) -> None:
     environment.keep_sources(tmp_path)
-    kept = {f"uv:{path.name[:-33]}@sha256:{environment.folder_digest(path).hex()}" for path in tmp_path.glob("*/*")}
-    assert kept == {environment.resolve(f"uv:{name}") for name in environment.names()}
+    kept = {f"uv:{path.name[:-33]}@sha256:{definitions.folder_digest(path).hex()}" for path in tmp_path.glob("*/*")}
+    assert kept == {environment.resolve(f"uv:{name}") for name in definitions.names()}
 
 
 def test_environment_of_another_release_runs_from_unmodified_sources(tmp_path: Path) -> None:
@@ -133,7 +133,7 @@ def test_environment_of_another_release_runs_from_unmodified_sources(tmp_path: P
     small.mkdir()
     (small / "train.py").write_text("pass")
     (small / "requirements.txt").write_text("")
-    digest = environment.folder_digest(small).hex()
+    digest = definitions.folder_digest(small).hex()
     reference, cache = f"uv:small@sha256:{digest}", tmp_path / "cache"
     with pytest.raises(Unavailable, match=f"small-{digest[:32]} from a machine that has it"):
         environment.prepare(reference, cache)
@@ -144,7 +144,7 @@ def test_environment_of_another_release_runs_from_unmodified_sources(tmp_path: P
     shutil.copy(small / "train.py", kept)
     prepared = environment.prepare(reference, cache)
     assert prepared.programs is not None
-    assert environment.folder_digest(prepared.programs).hex() == digest
+    assert definitions.folder_digest(prepared.programs).hex() == digest
     shutil.rmtree(kept)
     assert environment.prepare(reference, cache) == prepared, "an installed environment does not need its sources"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from polyshare.errors import NotFound
-from polyshare.sandbox import environment
+from polyshare.sandbox import definitions, environment
 
 _TAG_LENGTH = 32  # hexadecimal digits of the environment's digest
 
@@ -49,7 +49,7 @@ class EnvironmentImage:
             return f"an operator adds it with `{self._build(self.name)}` in a checkout of its release"
         commands = [self._build(self.name)]
         translator = f"translator-{self.name}"
-        if translator in environment.names():
+        if translator in definitions.names():
             commands.append(self._build(translator))
         return f"an operator adds it with `{' && '.join(commands)}`"
 

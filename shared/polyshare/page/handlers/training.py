@@ -74,7 +74,7 @@ def start_training(call: Call[dict[str, str]]) -> Answer:
 
 def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str = "") -> Page:
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.sandbox.environment import names
+    from polyshare.sandbox.definitions import names
 
     images = [f"uv:{name}" for name in names() if not name.startswith(("gate", "translator", "trainer"))]
     earlier = training_of(like) if like else {"inputs": {"dataset": None}}
