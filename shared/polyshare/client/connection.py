@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import ssl
-
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.cache import Cache
 from polyshare.client.profile import Profile
+from polyshare.transport import tls
 from polyshare.transport.connections import Connections
 
 
@@ -16,7 +15,7 @@ class Connection:
     def __init__(self, profile: Profile, cache: Cache | None = None) -> None:
         connections = Connections(
             https_only=profile.url.startswith("https://"),
-            tls=lambda: ssl.create_default_context(cadata=profile.authority or None),
+            tls=lambda: tls.trusting(profile.authority),
         )
         self.profile = profile
         self.endpoint = Endpoint(profile, connections)

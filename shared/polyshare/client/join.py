@@ -10,6 +10,7 @@ from polyshare.client.endpoint import Endpoint
 from polyshare.client.profile import Profile
 from polyshare.errors import Invalid, Mismatch
 from polyshare.transport.connections import Connections
+from polyshare.transport.tls import trusting
 
 
 def accept(link: str) -> dict[str, Any]:
@@ -25,7 +26,7 @@ def accept(link: str) -> dict[str, Any]:
     pinned = _endpoint(url, context).call("GET", "page", "/invitation", Invitation)
     if pinned.digest != digest:
         raise Mismatch(f"{address} is not the registry of this invitation: ask for a new one, and don't use this one")
-    registry = _endpoint(url, ssl.create_default_context(cadata=pinned.authority or None))
+    registry = _endpoint(url, trusting(pinned.authority))
     joined = registry.call("POST", "page", "/join", Joined, SignInCode(code))
     return {
         "url": url,

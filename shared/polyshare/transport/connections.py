@@ -17,6 +17,7 @@ import httpcore
 import httpx
 
 from polyshare.errors import Invalid, PolyshareError
+from polyshare.transport.tls import trusting
 
 LOCAL = re.compile(r"(.+\.)?localhost|127(\.\d+){3}|::1")
 _CONNECT_SECONDS = 10.0
@@ -41,7 +42,7 @@ class Connections:
         *,
         idle: float = 60.0,  # longer than the longest long poll
         pause: float = 0.25,
-        tls: Callable[[], ssl.SSLContext] = ssl.create_default_context,
+        tls: Callable[[], ssl.SSLContext] = trusting,
         https_only: bool = False,
     ) -> None:
         """`idle` is the read timeout and `pause` the time before the first retry, in seconds. `tls` creates the TLS

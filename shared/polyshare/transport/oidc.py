@@ -9,6 +9,7 @@ from hashlib import sha256
 from typing import Any
 
 from polyshare.errors import Unauthenticated, Unavailable
+from polyshare.transport import tls
 
 _SECONDS = 10
 
@@ -69,7 +70,7 @@ def _answer(issuer: str, method: str, url: str, form: Mapping[str, str] | None =
     import httpx
 
     try:
-        with httpx.Client(timeout=_SECONDS) as client:
+        with httpx.Client(timeout=_SECONDS, verify=tls.trusting()) as client:
             reply = client.request(method, url, data=form)
         answer = reply.json()
         if not isinstance(answer, dict):

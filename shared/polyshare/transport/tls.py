@@ -1,0 +1,25 @@
+"""The certificate authorities that a client trusts."""
+
+from __future__ import annotations
+
+import os
+import ssl
+
+
+def trusting(authority: str = "") -> ssl.SSLContext:
+    """A context that trusts only this authority, in PEM. Without one, it trusts this machine's authorities.
+
+    Where OpenSSL has none, certifi's are added: python.org's Python for macOS comes without any, and Windows downloads
+    some of its own only when one of its programs needs them.
+    """
+    context = ssl.create_default_context(cadata=authority or None)
+    if not authority and not _openssl_has_authorities():
+        import certifi
+
+        context.load_verify_locations(certifi.where())
+    return context
+
+
+def _openssl_has_authorities() -> bool:
+    paths = ssl.get_default_verify_paths()  # a path that doesn't exist is None
+    return bool(paths.cafile or (paths.capath and os.listdir(paths.capath)))
