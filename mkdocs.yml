@@ -24,6 +24,7 @@ nav:
       - examples/README.md
   - Guides:
       - Datasets and models:
+          - docs/install.md
           - docs/use.md
           - docs/folders.md
           - docs/data.md

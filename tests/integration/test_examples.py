@@ -12,6 +12,7 @@ import pytest
 from nbclient import NotebookClient
 
 from tests.support.machine import Machine, wait_until
+from tests.support.manual import blocks
 from tests.support.served_model import served
 
 ROOT = Path(__file__).parents[2]
@@ -40,11 +41,6 @@ def run(machine: Machine, *command: str, folder: str = ".") -> str:
     )
     assert done.returncode == 0, done.stdout
     return done.stdout
-
-
-def blocks(page: str) -> list[tuple[str, str]]:
-    """The blocks to run, with their languages. The fixture replaces those marked `shell`, which install and start."""
-    return re.findall(r"^```(sh|python)\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
 def run_block(machine: Machine, language: str, text: str) -> str:

@@ -147,10 +147,10 @@ def test_sandbox_exposes_only_requested_devices(tmp_path: Path) -> None:
 def test_gpu_is_used_only_on_explicit_request() -> None:
     if gpu_devices():
         with pytest.raises(Invalid, match="--gpu"):
-            Target(PROVIDERS["cuda"])
+            Target(PROVIDERS["cuda"]).check_devices()
     else:
         with pytest.raises(Unavailable, match="this machine has no GPU"):
-            Target(PROVIDERS["cuda"], gpu=True)
+            Target(PROVIDERS["cuda"], gpu=True).check_devices()
 
 
 def test_cuda_runs_all_nodes_on_the_gpu(model, tmp_path: Path) -> None:

@@ -118,7 +118,7 @@ def test_valid_document_is_fetched_and_shown(home: Home) -> None:
     code, text = home.run("fetch", "acme/digits")
     assert (code, "fetched" in text) == (0, True)
     assert (home.work / "digits" / "a.csv").is_file()
-    assert "polyshare verify 'my data'" in home.run("fetch", "acme/digits", "-o", "my data")[1]
+    assert 'polyshare verify "my data"' in home.run("fetch", "acme/digits", "-o", "my data")[1]
     assert home.run("show", "acme/digits")[0] == 0
     assert home.run("list")[0] == 0
     assert home.run("export", "acme/digits", "--as", "cyclonedx")[0] == 0

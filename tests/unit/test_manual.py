@@ -1,6 +1,7 @@
 """The index lists every page of the manual, and the troubleshooting page quotes real messages."""
 
 import re
+import subprocess
 
 from tests.support.paths import ROOT
 
@@ -22,3 +23,13 @@ def test_troubleshooting_quotes_messages_that_exist():
     quotations = re.findall(r"^### (.*)", (DOCS / "troubleshooting.md").read_text("utf-8"), re.MULTILINE)
     assert len(quotations) > 30
     assert [one for one in quotations if one.strip("`") not in source] == []
+
+
+def test_nothing_advises_to_install_polyshare_by_its_name():
+    """On PyPI, the name is not ours. Messages use advice/installing.py, and pages link to install.md."""
+    pattern = r"polyshare\[[a-z{]|(pipx?|uv tool) install ['\"]?polyshare|uv add ['\"]?polyshare"
+    places = ["shared", "functions", "docs", "examples", "infra", "*.md"]
+    found = subprocess.run(
+        ["git", "grep", "-lE", "--untracked", pattern, *places], cwd=ROOT, capture_output=True, text=True
+    )
+    assert found.stdout.split() == ["docs/install.md", "shared/polyshare/advice/installing.py"]

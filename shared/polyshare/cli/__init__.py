@@ -8,16 +8,17 @@ they run.
 from __future__ import annotations
 
 import atexit
+import errno
 import gc
 import os
 import sys
 from collections.abc import Sequence
-from io import TextIOWrapper
 
 import click
 
+from polyshare.advice import shell
 from polyshare.cli import table
-from polyshare.cli.output import echo, echo_json, style
+from polyshare.cli.output import configure_streams, echo, echo_json, style
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided, printable
 
 FAILED = 1
@@ -60,8 +61,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     # httpx would import its own command line, with rich and pygments: a fifth of a short command's time.
     sys.modules.setdefault("httpx._main", None)  # type: ignore[arg-type]
     atexit.register(gc.freeze)  # Python's last garbage collection would take another fifth
-    if isinstance(sys.stdout, TextIOWrapper):  # on Windows, files and pipes get an old encoding
-        sys.stdout.reconfigure(errors="backslashreplace")
+    configure_streams()
     try:
         returned = polyshare.main(arguments, prog_name="polyshare", standalone_mode=False)
         sys.stdout.flush()
@@ -76,9 +76,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except (KeyboardInterrupt, click.Abort):
         echo("interrupted: run the same command again to continue", err=True)
         return INTERRUPTED
-    except BrokenPipeError:
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # the reader of our output closed it
-        return FAILED
     except click.ClickException as error:
         return _fail(as_json, "invalid", printable(error.format_message()), FAILED)
     except (Unavailable, Undecided, Misconfigured) as error:
@@ -86,11 +83,26 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except PolyshareError as error:
         return _fail(as_json, error.slug, error.message, FAILED)
     except ModuleNotFoundError as error:
+        if error.name in sys.stdlib_module_names:  # no extra has it
+            return _fail_unexpectedly(as_json, error)
         return _fail(as_json, "missing-extra", _missing_extra(arguments, error), UNDECIDED)
     except Exception as error:
+        if _has_reader_left(error):
+            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+            return FAILED
         if os.environ.get("POLYSHARE_DEBUG"):
             raise
         return _fail_unexpectedly(as_json, error)
+
+
+def _has_reader_left(error: Exception) -> bool:
+    """Whether the reader of our output closed it. Windows calls that an invalid argument, like many other errors."""
+    if sys.platform == "win32" and isinstance(error, OSError) and error.errno == errno.EINVAL:
+        try:
+            sys.stdout.flush()
+        except OSError:
+            return True
+    return isinstance(error, BrokenPipeError)
 
 
 def _show_usage(error: click.UsageError) -> None:
@@ -104,11 +116,14 @@ def _fail_unexpectedly(as_json: bool, error: Exception) -> int:
     if isinstance(error, OSError):
         where = f"{error.filename}: " if error.filename else ""
         return _fail(as_json, "system", printable(f"{where}{error.strerror or error}"), FAILED)
-    message = f"unexpected {type(error).__name__}: {error}; set POLYSHARE_DEBUG=1 to see the traceback"
+    debug = shell.set_variable("POLYSHARE_DEBUG", 1)
+    message = f"unexpected {type(error).__name__}: {error}; to see the traceback, first run  {debug}"
     return _fail(as_json, "internal", printable(message), FAILED)
 
 
 def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
+    from polyshare.advice.installing import install_extra
+
     command = next((word for word in arguments if not word.startswith("-")), "")
     if error.name in _EXTRA_OF_PACKAGE:
         extra = _EXTRA_OF_PACKAGE[error.name]
@@ -122,7 +137,7 @@ def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
         extra = "ledger"
     else:
         extra = "embedded"
-    return f"`polyshare {command}` needs the package {error.name}: run  pip install 'polyshare[{extra}]'"
+    return f"`polyshare {command}` needs the package {error.name}: {install_extra(extra)}"
 
 
 def _fail(as_json: bool, slug: str, message: str, code: int) -> int:

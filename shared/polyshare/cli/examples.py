@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 # One example a line, without the leading `polyshare`. An example belongs to the command that it begins with.
+# Double quotes work in every shell, also in cmd.
 _EXAMPLES = """
 up --detach
 up --host models.example.org
@@ -25,14 +26,14 @@ dataset add photos --name photos --split 0.2
 model add --dataset acme/parcels --image uv:sklearn --name late --follow
 model add --like acme/late --param estimator=random_forest --follow
 model import model.onnx --name late --trained-on acme/parcels
-edit acme/parcels --meta description='Parcels of 2026'
+edit acme/parcels --meta description="Parcels of 2026"
 cancel acme/late@4
 translate acme/late --wait
 translate acme/late --example parcels.csv --dtype float32 --wait
 inbox credentials
 
 list --kind dataset
-list --where 'accuracy>0.9' --sort accuracy
+list --where "accuracy>0.9" --sort accuracy
 show acme/late@production
 show acme/late@4 --hashes
 status acme/late --follow
@@ -76,10 +77,10 @@ unshare acme/parcels partner
 grants acme/parcels
 alias list acme/late
 alias remove acme/late@staging
-alias require acme/late@production --dataset acme/march --where 'f1>=0.8'
+alias require acme/late@production --dataset acme/march --where "f1>=0.8"
 alias set acme/late@4 production
 alias unrequire acme/late@production
-revoke acme/parcels@2 --reason 'wrong labels' --descendants
+revoke acme/parcels@2 --reason "wrong labels" --descendants
 erase acme/parcels@2 --dry-run
 prune acme/late --keep 5 --dry-run
 audit --asset acme/late@4
@@ -97,18 +98,18 @@ check
 check backups
 rebuild
 upgrade
-witness add https://witness.example.org "$WITNESS_KEY"
+witness add https://witness.example.org WITNESS_KEY
 witness list
 witness new-log
 witness remove https://witness.example.org
-witness run "$LOG_KEY" --port 8090
+witness run LOG_KEY --port 8090
 ledger accept --key-file owner.key --yes
-ledger allow "$WRITER" --key-file owner.key --yes
-ledger deploy --rpc "$NODE" --key-file owner.key --out trust.json --yes
-ledger forbid "$WRITER" --key-file owner.key --yes
+ledger allow WRITER --key-file owner.key --yes
+ledger deploy --rpc NODE --key-file owner.key --out trust.json --yes
+ledger forbid WRITER --key-file owner.key --yes
 ledger key --key-file writer.key
 ledger show
-ledger transfer "$NEW_OWNER" --key-file owner.key --yes
+ledger transfer NEW_OWNER --key-file owner.key --yes
 """
 
 

@@ -9,16 +9,17 @@ from __future__ import annotations
 import functools
 import json
 import os
-import shlex
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from io import TextIOWrapper
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from polyshare.advice import shell
 from polyshare.domain.assets import Reference, reference_of
 from polyshare.domain.scores import show_score
 from polyshare.errors import NotFound, printable
@@ -30,6 +31,16 @@ if TYPE_CHECKING:
     from polyshare.client import Client
 
 _ESCAPE = os.urandom(8).hex()  # replaces the escape character in our own styles; untrusted text can't contain it
+_ASCII_MARKS = {"✓": "+", "✗": "x", "–": "-"}
+
+
+def configure_streams() -> None:
+    """Let the output show every text. On Windows, files and pipes would get an encoding that lacks most characters."""
+    is_chosen = "PYTHONIOENCODING" in os.environ
+    encoding = "utf-8" if sys.platform == "win32" and not is_chosen else None
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, TextIOWrapper):
+            stream.reconfigure(encoding=encoding, errors="backslashreplace")
 
 
 def echo(text: str = "", *, err: bool = False) -> None:
@@ -42,11 +53,21 @@ def style(text: object, **styles: Any) -> str:
     return click.style(printable(str(text)), **styles).replace("\x1b", _ESCAPE)
 
 
+def mark(symbol: str, colour: str) -> str:
+    """The symbol before a check's result, for `echo`."""
+    return style(symbol if _is_read_as_utf8() else _ASCII_MARKS[symbol], fg=colour)
+
+
 def echo_json(value: object, *, indent: int | None = None) -> None:
-    """Print a JSON document, in ASCII unless the output is in UTF-8."""
-    is_utf8 = (getattr(sys.stdout, "encoding", None) or "utf-8").lower() == "utf-8"
-    for line in json.dumps(value, indent=indent, ensure_ascii=not is_utf8).split("\n"):
+    """Print a JSON document, in ASCII unless its reader expects UTF-8."""
+    for line in json.dumps(value, indent=indent, ensure_ascii=not _is_read_as_utf8()).split("\n"):
         echo(line)
+
+
+def _is_read_as_utf8() -> bool:
+    if sys.platform == "win32" and not sys.stdout.isatty():  # PowerShell decodes a pipe with an old code page
+        return False
+    return (getattr(sys.stdout, "encoding", None) or "utf-8").lower() == "utf-8"
 
 
 def with_json(function: Callable[..., int | None]) -> Callable[..., int | None]:
@@ -183,7 +204,7 @@ def next_page(command: str, *arguments: str | None, **options: object) -> None:
         for one in values:
             if one is not None:
                 words += [f"--{name}", str(one)]
-    following(f"polyshare {shlex.join(words)}")
+    following(shell.join(["polyshare", *words]))
 
 
 def cut(text: str) -> None:

@@ -5,11 +5,13 @@ This is the only place where the command line refers to `serving` and `integrati
 
 from __future__ import annotations
 
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial, wraps
 from pkgutil import resolve_name
 
 import click
 
+from polyshare.advice.systems import ASK_THE_OPERATOR, NO_SANDBOX, USE_A_REGISTRY, refuse_windows, require_linux
 from polyshare.cli.examples import add_examples
 from polyshare.cli.extension import extend
 
@@ -105,6 +107,14 @@ EXTENSIONS = {
     "show": "integrations.exports.commands:kserve",
     "model import": "integrations.mlflow.command:import_from_mlflow",
 }
+# The commands that can't work on every system: the check, and its explanation. Their help works everywhere.
+NOT_PORTABLE = {
+    "up": (require_linux, USE_A_REGISTRY),
+    "service": (require_linux, USE_A_REGISTRY),
+    **dict.fromkeys(("down", "invite", "backup", "restore", "rebuild"), (require_linux, ASK_THE_OPERATOR)),
+    **dict.fromkeys(("check", "upgrade", "witness", "env"), (refuse_windows, ASK_THE_OPERATOR)),
+    **dict.fromkeys(("reproduce", "conform"), (require_linux, NO_SANDBOX)),
+}
 PLACES = {name: place for section in COMMANDS.values() for name, (place, _) in section.items()}
 
 
@@ -113,8 +123,27 @@ def load(name: str) -> click.Command:
     """The command with its extensions and its examples."""
     command = _import(PLACES[name])
     _add_extensions(command, name)
+    if name in NOT_PORTABLE:
+        check, explanation = NOT_PORTABLE[name]
+        _run_first(partial(check, f"`polyshare {name}`", explanation), command)
     add_examples(command, name)
     return command
+
+
+def _run_first(check: Callable[[], None], command: click.Command) -> None:
+    if isinstance(command, click.Group):
+        for subcommand in command.commands.values():
+            _run_first(check, subcommand)
+        return
+    callback = command.callback
+    assert callback is not None
+
+    @wraps(callback)
+    def run(**arguments: object) -> object:
+        check()
+        return callback(**arguments)
+
+    command.callback = run
 
 
 def _add_extensions(command: click.Command, name: str) -> None:

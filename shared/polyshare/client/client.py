@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
 from urllib.parse import urlencode
 
 from polyshare import api
+from polyshare.advice import systems
 from polyshare.client import evaluations, queries
 from polyshare.client.connection import Connection
 from polyshare.client.endpoint import segment
@@ -298,6 +299,7 @@ class Client:
             cpus: The number of cores.
             gpus: The number of this machine's GPUs.
         """
+        systems.require_linux("a trial", f"{systems.NO_SANDBOX} Without a trial, the registry runs the training.")
         from polyshare.client.local.trial import run_trial
         from polyshare.client.registration.request import Details
         from polyshare.client.registration.training import Code, Training, plan

@@ -75,7 +75,8 @@ def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> d
         first = min(scored, key=layout.rank, default=None)
         if first is None:
             raise Invalid(f"{dataset} has no table, so it has no columns to show")
-        with tempfile.TemporaryDirectory(prefix="polyshare-columns-") as folder:
+        # After an error, the table is still mapped into memory, and Windows can't delete it.
+        with tempfile.TemporaryDirectory(prefix="polyshare-columns-", ignore_cleanup_errors=True) as folder:
             client.fetch(document, folder, paths=[first.name])
             return columns.describe(Path(folder, first.name), reading_of(parameters))
     except Refused as error:

@@ -11,6 +11,7 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from polyshare.advice import shell
 from polyshare.disk.private_files import is_shared, write_private
 from polyshare.errors import Misconfigured
 
@@ -56,7 +57,8 @@ class Profile:
             saved = {}  # another registry must not get this one's token
         if not url:
             raise Misconfigured(
-                "no registry is configured: start one with polyshare up, or log in with polyshare login --url …"
+                "no registry is configured: log in with polyshare join or polyshare login --url …, "
+                "or start one on Linux with polyshare up"
             )
         return cls(
             url=str(url),
@@ -108,7 +110,9 @@ def read_profile(path: Path) -> dict[str, Any]:
     try:
         with path.open("rb") as file:
             if is_shared(os.fstat(file.fileno())):
-                raise Misconfigured(f"{path} contains a token, but other users can read it: chmod 600 {path}")
+                raise Misconfigured(
+                    f"{path} contains a token, but other users can read it: chmod 600 {shell.quote(path)}"
+                )
             saved = json.load(file)
         if not isinstance(saved, dict):
             raise ValueError("not a JSON object")

@@ -16,9 +16,10 @@ from typing import NamedTuple
 
 _ADVICE = re.compile(
     r"""(?<=\s)'[^']*'  # a quoted name or cell stays as it is
-    |(?:--param\ |(?<=\s))(?P<name>[a-z_]+)=(?P<value>(?:'[^']*'|"'")+|[^\s'"\\]*?(?=[.,;]?(?:[\s)]|$)))""",
+    |(?:--param\ |(?<=\s))(?P<name>[a-z_]+)=(?P<value>(?:'[^']*'|"[^"]*")+|[^\s'"\\]*?(?=[.,;]?(?:[\s)]|$)))""",
     re.VERBOSE,
 )
+_ACTIVE_IN_DOUBLE_QUOTES = re.compile(r'[$`"“”„!\\]')  # in a POSIX shell or in PowerShell
 _LISTED_ROWS = 10  # with values far outside the training's bounds
 
 
@@ -182,8 +183,12 @@ def listed(items: Iterable[object], most: int = 8) -> str:
 
 
 def as_typed(value: object) -> str:
-    """The value of a parameter, quoted for a shell if it has spaces or the like."""
-    return shlex.quote(str(value))
+    """The value of a parameter, quoted for a shell if it has spaces or the like. cmd knows only double quotes."""
+    text = str(value)
+    quoted = shlex.quote(text)
+    if quoted == text or _ACTIVE_IN_DOUBLE_QUOTES.search(text):
+        return quoted
+    return f'"{text}"'
 
 
 def respelled(message: str, spell: Callable[[str, str], str]) -> str:

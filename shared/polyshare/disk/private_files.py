@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import os
 import secrets
+import sys
+from contextlib import suppress
 from pathlib import Path
 
 from polyshare.errors import Misconfigured
+from polyshare.waiting import polls
+
+_READER_SECONDS, _POLL_SECONDS = 5.0, 0.05
 
 
 def read_secret(path: str, setting: str) -> str:
@@ -34,7 +39,7 @@ def write_private(path: Path, content: str | bytes) -> None:
             file.write(content.encode() if isinstance(content, str) else content)
             file.flush()
             os.fsync(file.fileno())
-        draft.replace(path)
+        _replace(draft, path)
     finally:
         draft.unlink(missing_ok=True)
 
@@ -48,6 +53,16 @@ def sync(path: Path | str) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def _replace(draft: Path, path: Path) -> None:
+    """Windows can't replace a file while another process reads it, so the reader gets a moment to finish."""
+    if sys.platform == "win32":
+        for _ in polls(_READER_SECONDS, _POLL_SECONDS):
+            with suppress(PermissionError):
+                draft.replace(path)
+                return
+    draft.replace(path)
 
 
 def _has_posix_users() -> bool:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from polyshare.disk.links import is_link
 from polyshare.domain.manifest import check_path, is_own
 from polyshare.domain.selection import Selection, is_hidden
 from polyshare.errors import Invalid
@@ -63,7 +64,7 @@ class _Walk:
             if not is_selected:
                 self.left_out.append(name)
                 continue
-            real = self._follow(Path(entry.path), above) if entry.is_symlink() else None
+            real = self._follow(Path(entry.path), above) if is_link(entry) else None
             if is_folder:
                 before = len(self.found)
                 self.add(entry.path, name + "/", (*above, real or above[-1] / entry.name))

@@ -15,7 +15,7 @@ import hashlib
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import Annotated, BinaryIO, TypeVar
+from typing import IO, Annotated, TypeVar
 
 import msgspec
 
@@ -81,7 +81,7 @@ class FileList:
         return cls(lambda: map(ListedFile.of, manifest.entries))
 
     @classmethod
-    def read(cls, file: BinaryIO) -> FileList:
+    def read(cls, file: IO[bytes]) -> FileList:
         """A list in the form that `write` has, in a file that stays open."""
 
         def files() -> Iterator[ListedFile]:
@@ -98,7 +98,7 @@ class FileList:
         return root(file.leaf for file in self)
 
 
-def write(files: Iterable[ListedFile | Dropped], target: BinaryIO) -> None:
+def write(files: Iterable[ListedFile | Dropped], target: IO[bytes]) -> None:
     """Write a list of files. The same files give the same bytes."""
     encode = msgspec.json.Encoder().encode_lines
     with gzip.GzipFile("", "wb", 1, target, mtime=0) as text:
@@ -111,7 +111,7 @@ def write(files: Iterable[ListedFile | Dropped], target: BinaryIO) -> None:
         text.write(encode(batch))
 
 
-def read(file: BinaryIO, kind: type[T]) -> Iterator[T]:
+def read(file: IO[bytes], kind: type[T]) -> Iterator[T]:
     """Read a list in the form that `write` has. Raises Invalid, or TooLarge above LARGEST_LIST."""
     decode, total, rest = decoding.decoder(kind).decode_lines, 0, b""
     try:
@@ -127,7 +127,7 @@ def read(file: BinaryIO, kind: type[T]) -> Iterator[T]:
         raise Invalid(f"{LIST} ends within a line")
 
 
-def _unzipped(file: BinaryIO) -> Iterator[bytes]:
+def _unzipped(file: IO[bytes]) -> Iterator[bytes]:
     """The text of one gzip member. GzipFile would also read what follows it, such as gigabytes of zeros."""
     member = zlib.decompressobj(wbits=31)
     while not member.eof:
@@ -140,7 +140,7 @@ def _unzipped(file: BinaryIO) -> Iterator[bytes]:
         raise EOFError("it has more bytes than the list")
 
 
-def _read(file: BinaryIO) -> Iterator[ListedFile]:
+def _read(file: IO[bytes]) -> Iterator[ListedFile]:
     """Raises Invalid for anything but a sorted list of files with safe paths."""
     before = ""
     for listed in read(file, ListedFile):

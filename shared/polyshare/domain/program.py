@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection
 
+from polyshare.advice import shell
 from polyshare.errors import Invalid
 
 _NOTEBOOK = ".ipynb"
@@ -32,8 +32,8 @@ def check_program(program: str, paths: Collection[str] | None) -> None:
 def _notebook(path: str) -> Invalid:
     script = path[: -len(_NOTEBOOK)] + ".py"
     # Unlike nbconvert, jupytext turns %magics and !commands into comments, so the script needs no IPython.
-    command = f"jupytext --to py {shlex.quote(path)}"
+    command = f"jupytext --to py {shell.quote(path)}"
     return Invalid(
         f"{path} is a notebook, and a training runs a Python or .sh file. In the source's folder, convert it with "
-        f"`pip install jupytext && {command}`, and set program to {script}"
+        f"`pip install jupytext` and `{command}`, and set program to {script}"
     )

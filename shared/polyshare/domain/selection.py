@@ -79,7 +79,7 @@ class Selection:
             if not matched:
                 notes.append(f"--include {pattern!r} matches no file")
             elif adds_nothing and len(matched) < len(taken):
-                raise Invalid(f"--include {pattern!r} adds nothing: to register only these files, add --exclude '*'")
+                raise Invalid(f'--include {pattern!r} adds nothing: to register only these files, add --exclude "*"')
         return notes
 
     def _idle_excludes(self, left_out: Sequence[str]) -> list[str]:

@@ -34,7 +34,7 @@ PROVIDERS = {
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """Where a model runs. Raises Invalid on a wrong combination, Unavailable if this machine has no such device.
+    """Where a model runs.
 
     `gpu` gives the sandbox access to GPU devices. A hostile model can then attack the GPU's driver in the kernel.
     """
@@ -44,7 +44,8 @@ class Target:
     allow_cpu: bool = False  # for nodes that the provider does not support
     gpu: bool = False
 
-    def __post_init__(self) -> None:
+    def check_devices(self) -> None:
+        """Before a run in a sandbox. Raises Invalid on a wrong combination, Unavailable if there is no such device."""
         if self.provider.needs_gpu:
             from polyshare.sandbox import cuda  # late: Windows can't import it
 
@@ -92,4 +93,4 @@ def named(name: str) -> Provider:
 
 
 def _cpu() -> str:
-    return gpus.field(Path("/proc/cpuinfo"), "model name") or platform.machine()
+    return gpus.field(Path("/proc/cpuinfo"), "model name") or platform.processor() or platform.machine()

@@ -8,6 +8,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from polyshare.advice.installing import install_extra
 from polyshare.domain import decoding
 from polyshare.errors import Unavailable
 from polyshare.hardware.providers import Target
@@ -45,12 +46,13 @@ def run(
 ) -> RunResult:
     """Like hardware.run.run, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
     if missing := [name for name in ("numpy", "pyarrow", "onnxruntime") if importlib.util.find_spec(name) is None]:
-        raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: pip install 'polyshare[predict]'")
+        raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: {install_extra('predict')}")
     from polyshare.inference import Refused, running, session
 
     asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep)
     where = session.ProviderChoice(target.provider.execution, target.options, target.allow_cpu)
-    with tempfile.TemporaryDirectory(prefix="polyshare-run-") as name:
+    # After an error, ONNX Runtime still has its empty profile open, which Windows then can't delete.
+    with tempfile.TemporaryDirectory(prefix="polyshare-run-", ignore_cleanup_errors=True) as name:
         try:
             found = running.run(session.ObservedSession(model, where, Path(name)), asked, Path(name))
         except Refused as error:

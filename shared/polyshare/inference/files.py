@@ -54,4 +54,5 @@ class Given:
 def require(modules: Iterable[str]) -> None:
     """Raises Refused unless these readers of texts, images and sounds are installed."""
     if missing := sorted({name for name in modules if importlib.util.find_spec(name) is None}):
-        raise Refused(f"the model's input needs {', '.join(missing)}: pip install 'polyshare[pretrained]'")
+        advice = "install polyshare with its extra 'pretrained', as in docs/install.md"
+        raise Refused(f"the model's input needs {', '.join(missing)}: {advice}")

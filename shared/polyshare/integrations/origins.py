@@ -15,6 +15,7 @@ from urllib.parse import unquote, urlsplit, urlunsplit
 
 import httpx
 
+from polyshare.advice.installing import install_extra
 from polyshare.client.registration.origin import Origin
 from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress
@@ -23,6 +24,7 @@ from polyshare.domain.selection import Selection
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Forbidden, Invalid, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.integrations.huggingface import origin as hub
+from polyshare.transport import tls
 
 
 @contextmanager
@@ -72,7 +74,7 @@ def _get(url: str, folder: Path, progress: Progress) -> Path:
     hooks = {"request": [check]}
     try:
         with (
-            httpx.Client(follow_redirects=True, timeout=60, event_hooks=hooks) as client,
+            httpx.Client(follow_redirects=True, timeout=60, event_hooks=hooks, verify=tls.trusting()) as client,
             client.stream("GET", url) as answer,
             target.open("wb") as file,
         ):
@@ -125,7 +127,7 @@ def _download(
     except ValueError as error:
         raise Invalid(f"{url}: {error}") from error
     except ImportError as error:
-        advice = ": run  pip install 'polyshare[files]'" if error.name == "huggingface_hub" else ""
+        advice = f": {install_extra('files')}" if error.name == "huggingface_hub" else ""
         raise Misconfigured(f"{url}: {error}{advice}") from error
     except Exception as error:  # each file system has its own exceptions
         raise Unavailable(f"{url}: {error}") from error

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import socket
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -199,6 +200,8 @@ class Nodes(Rpc):
 
 def _exchange(path: Path, request: bytes, timeout: float) -> bytes:
     """Send one line to a Unix socket and read one line."""
+    if sys.platform != "linux":
+        raise OSError("a node's socket can be reached only on Linux")
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(timeout)
         folder = os.open(path.parent, os.O_PATH)

@@ -87,7 +87,7 @@ def models(root: Path = _ROOT) -> tuple[str, str] | None:
     if found:
         version = re.search(r"\d+\.\d+(\.\d+)?", text(root / "proc/driver/nvidia/version"))
         return ", ".join(found), f"nvidia {version[0]}" if version else "nvidia"
-    if rows := _output(str(root / _WSL / "nvidia-smi"), "--query-gpu=name,driver_version", _CSV).splitlines():
+    if rows := _output(_nvidia_smi(root), "--query-gpu=name,driver_version", _CSV).splitlines():
         return ", ".join(row.rpartition(", ")[0] for row in rows), f"nvidia {rows[0].rpartition(', ')[2]}"
     named = [text(path).strip() for path in sorted(Path("/sys/class/kfd/kfd/topology/nodes").glob("*/name"))]
     if any(named):
@@ -98,8 +98,7 @@ def models(root: Path = _ROOT) -> tuple[str, str] | None:
 def cards(root: Path = _ROOT) -> list[GraphicsCard]:
     """NVIDIA's GPUs as nvidia-smi lists them; none if it is missing or fails."""
     of_wsl = root / _WSL / "nvidia-smi"
-    program = str(of_wsl) if of_wsl.exists() else "nvidia-smi"
-    rows = _output(program, "--query-gpu=pci.bus_id,name,compute_cap", _CSV).splitlines()
+    rows = _output(_nvidia_smi(root), "--query-gpu=pci.bus_id,name,compute_cap", _CSV).splitlines()
     devices = {file.parent.name: root / f"dev/nvidia{number}" for number, file in _nvidia_cards(root).items()}
     found = []
     for row in filter(None, map(_CARD.fullmatch, rows)):
@@ -107,6 +106,11 @@ def cards(root: Path = _ROOT) -> list[GraphicsCard]:
         capability = (int(row["major"]), int(row["minor"])) if row["major"] else None
         found.append(GraphicsCard(row["model"], capability, device))
     return found
+
+
+def _nvidia_smi(root: Path) -> str:
+    of_wsl = root / _WSL / "nvidia-smi"
+    return str(of_wsl) if of_wsl.exists() else "nvidia-smi"
 
 
 def _nvidia_cards(root: Path) -> dict[str, Path]:

@@ -19,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 
+from polyshare.advice.installing import install_extra
 from polyshare.errors import Unavailable
 from polyshare.sandbox.definitions import LOCK
 from polyshare.sandbox.run import Wheel, ignore_log
@@ -130,7 +131,7 @@ def _uv(arguments: list[str], progress: Callable[[str], None] = ignore_log) -> N
     """Run uv and report its progress: downloads of larger packages, and totals."""
     found = find_uv()
     if found is None:
-        raise Unavailable("uv is not installed: install polyshare with its extra 'embedded'")
+        raise Unavailable(f"uv is not installed: {install_extra('embedded')}")
     environ = {"UV_SYSTEM_CERTS": "1", **os.environ}  # the machine's own certificate store, as pip does
     output: deque[str] = deque(maxlen=20)
     with subprocess.Popen(

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from polyshare.advice.installing import install_extra
 from polyshare.api import AssetDocument
 from polyshare.client.copies import Copy
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound
@@ -59,8 +60,7 @@ class VerifiedFiles:
         try:
             from polyshare.inference import Predictor, Refused
         except ModuleNotFoundError as error:
-            advice = "pip install 'polyshare[predict]'"
-            raise Misconfigured(f"predictions need the package {error.name}: {advice}") from error
+            raise Misconfigured(f"predictions need the package {error.name}: {install_extra('predict')}") from error
 
         rules = certificate.decode(self.onnx.with_name("certificate.json").read_bytes()).rules()
         try:

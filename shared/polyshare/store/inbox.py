@@ -14,6 +14,7 @@ from datetime import timedelta
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+from polyshare.advice.installing import install_extra
 from polyshare.errors import Invalid, Misconfigured, NotFound, Unavailable
 from polyshare.ports import Bucket, Signed, Store, StoredObject
 from polyshare.store import check_size
@@ -61,7 +62,7 @@ class CloudInbox:
             from obstore.exceptions import BaseError
             from obstore.store import from_url
         except ImportError as error:
-            raise Misconfigured(f"the inbox {url} needs obstore: pip install 'polyshare[inbox]'") from error
+            raise Misconfigured(f"the inbox {url} needs obstore: {install_extra('inbox')}") from error
         self._url, self._obstore = url, obstore
         client: Any = {"timeout": f"{_SECONDS}s", "connect_timeout": "5s", **options.pop("client_options", {})}
         retry: Any = {"max_retries": 3, "retry_timeout": timedelta(seconds=_SECONDS)}

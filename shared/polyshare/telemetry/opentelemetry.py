@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from opentelemetry.trace import NoOpTracer, Span, SpanKind, Tracer
 
+from polyshare.advice.installing import install_extra
 from polyshare.telemetry import tracing
 
 if TYPE_CHECKING:
@@ -53,7 +54,7 @@ class Telemetry:
             if _is_exported(environ, "METRICS"):
                 self._export_metrics()
         except ImportError as error:
-            _log.warning("no telemetry is exported: %s is not installed: pip install polyshare[telemetry]", error.name)
+            _log.warning("no telemetry is exported: %s is not installed: %s", error.name, install_extra("telemetry"))
 
     def start_span(self, name: str, traceparent: str | None, kind: SpanKind) -> Span:
         """A child of the span in a W3C header, or the first span of a new trace."""

@@ -184,13 +184,13 @@ def _only_model(
     """The one model that was found among `files`. Raises Invalid if there are several, or none."""
     if len(found) == 1:
         translator, path = found[0]
-        return NativeModel(translator, str(path.relative_to(folder)), signature)
+        return NativeModel(translator, path.relative_to(folder).as_posix(), signature)
     if found:
         raise Invalid(
             f"several files could be the model ({_names(folder, found)}): "
             'name one in signature.json as "model", or with --file'
         )
-    names = few([str(path.relative_to(folder)) for path in files]) or "no files"
+    names = few([path.relative_to(folder).as_posix() for path in files]) or "no files"
     raise Invalid(
         f"no supported model among {names}; supported: {_formats()}. "
         'If one is, add a signature.json with "framework" and "model"'
@@ -214,7 +214,9 @@ def _choosing(folder: Path, file: str, signature: Signature) -> Signature:
 
 
 def _names(folder: Path, found: list[tuple[Translator, Path]]) -> str:
-    return few([". (the whole folder)" if one == folder else str(one.relative_to(folder)) for _, one in found], 12)
+    return few(
+        [". (the whole folder)" if one == folder else one.relative_to(folder).as_posix() for _, one in found], 12
+    )
 
 
 def _unstated() -> list[Translator]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import stat
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -18,6 +19,10 @@ from polyshare.domain import decoding
 from polyshare.errors import Invalid
 
 T = TypeVar("T")
+if sys.platform == "win32":  # it runs no sandbox, and reads only verified files here
+    _CAREFULLY = 0
+else:
+    _CAREFULLY = os.O_NOFOLLOW | os.O_NONBLOCK
 
 
 def copy(source: Path, target: Path, limit: int) -> Path:
@@ -65,7 +70,7 @@ def _printable(data: bytes) -> str:
 @contextmanager
 def _opened(path: Path, limit: int) -> Iterator[BinaryIO]:
     try:
-        handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
+        handle = os.open(path, os.O_RDONLY | _CAREFULLY)
     except FileNotFoundError as error:
         raise Invalid(f"{path.name} was not written") from error
     except OSError as error:

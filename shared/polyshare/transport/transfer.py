@@ -13,7 +13,7 @@ import re
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO
 
 import httpx
 
@@ -81,7 +81,7 @@ def get_part(
     connections: Connections,
     url: str,
     headers: Mapping[str, str],
-    target: BinaryIO,
+    target: IO[bytes],
     size: int,
     part: int,
     sha256: bytes | None,
@@ -141,7 +141,7 @@ class _Meter:
             raise TimeoutError(f"the transfer is slower than {SLOWEST} bytes a second")
 
 
-def _receive(response: httpx.Response, target: BinaryIO, meter: _Meter) -> bytes:
+def _receive(response: httpx.Response, target: IO[bytes], meter: _Meter) -> bytes:
     """Write a part, and return its SHA-256."""
     state = hashlib.sha256()
     for block in response.iter_raw():

@@ -5,6 +5,7 @@ import json
 import shutil
 import sqlite3
 import subprocess
+import sys
 import threading
 import time
 from contextlib import ExitStack, closing
@@ -369,6 +370,25 @@ def test_folder_without_a_translation(late, polyshare):
         onnx_in(late.home / "files")
     polyshare(*advised(raised.value.message))
     assert onnx_in(late.home / "late-onnx").is_file()
+
+
+@covers("Windows can't switch a link", "`polyshare fetch --watch`")
+def test_instead_of_watching_on_windows(late, monkeypatch, capsys):
+    monkeypatch.chdir(late.home)
+    with monkeypatch.context() as windows:
+        windows.setattr(sys, "platform", "win32")
+        assert main(["fetch", REF, "--watch"]) == 2
+    assert "schedule a fetch without --watch and then polyshare verify" in capsys.readouterr().err
+
+    def scheduled():
+        return main(["fetch", REF]), main(["verify", "late"])
+
+    assert scheduled() == (0, 0)
+    late.move(2)
+    assert scheduled() == (0, 0)
+    assert (late.home / "late/number").read_text() == "2"
+    late.revoke(2)
+    assert scheduled() == (0, 1)
 
 
 # == Restore, on a real registry ==

@@ -17,6 +17,7 @@ from polyshare.cli import _missing_extra, main, polyshare
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import Output
 from polyshare.cli.register.add import pairs
+from polyshare.cli.start.access import _link_in
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
 from tests.support.http_server import QuietHandler, listening
@@ -115,9 +116,15 @@ def test_interrupted_following_does_not_advise_to_start_the_job_again(capsys: py
     assert "polyshare status an-id --follow" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("line", ["{}\n", "'{}' \r\n", "\ufeff{}\r\n", "echo '{}' | polyshare join"])
+def test_invitation_is_found_in_the_line_of_every_shell(line: str) -> None:
+    link = "https://models.example.org:8443/page/#a-b_c=.0f"
+    assert _link_in(line.format(link)) == link
+
+
 def test_missing_package_is_named_with_its_extra() -> None:
     missing = ModuleNotFoundError("", name="fsspec")
-    assert "'polyshare[files]'" in _missing_extra(["dataset", "add", "hf://datasets/a/b"], missing)
+    assert "[files]" in _missing_extra(["dataset", "add", "hf://datasets/a/b"], missing)
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="has no pseudo-terminals")
@@ -180,7 +187,7 @@ def test_cli_startup_avoids_heavy_imports(command: list[str]) -> None:
 
 
 def test_output_has_a_form_in_every_encoding(tmp_path: Path) -> None:
-    """On Windows, files and pipes get an old encoding, which lacks most characters."""
+    """An old encoding lacks most characters."""
     command = [sys.executable, "-m", "polyshare.cli", "verify", "Łódź", "--json"]
     environ = {**os.environ, "PYTHONIOENCODING": "cp1252"}
     done = subprocess.run(command, cwd=tmp_path, env=environ, capture_output=True, timeout=60, check=False)

@@ -44,7 +44,7 @@ def test_examples_parse(tmp_path, monkeypatch):
         (tmp_path / folder).mkdir()
     for name, command in LEAVES.items():
         for example in examples_of(name):
-            arguments = re.sub(r"\$(WRITER|NEW_OWNER)", ACCOUNT, example.removeprefix(f"polyshare {name}"))
+            arguments = re.sub("WRITER|NEW_OWNER", ACCOUNT, example.removeprefix(f"polyshare {name}"))
             try:
                 command.make_context(name, shlex.split(arguments)).close()
             except click.UsageError as error:

@@ -29,7 +29,7 @@ ASSET = {
 @pytest.mark.parametrize(
     "command",
     [
-        "polyshare list 'two words' --kind dataset --organisation acme --name iris --limit 1",
+        'polyshare list "two words" --kind dataset --organisation acme --name iris --limit 1',
         "polyshare list --limit 50",
         "polyshare audit --organisation acme --asset acme/iris",
         "polyshare audit",

@@ -12,6 +12,7 @@ import pytest
 
 from polyshare import api, errors
 from polyshare.client import Client, Profile
+from tests.support.systems import posix_only
 
 
 def answer(fault: dict[str, Any], code: int, document: object, **headers: str) -> Any:
@@ -84,6 +85,7 @@ def test_connection_refused_error_suggests_polyshare_up() -> None:
     assert "polyshare up" in caught.value.message
 
 
+@posix_only
 def test_environment_variables_override_the_profile(tmp_path: Path) -> None:
     path = tmp_path / "profile.json"
     ledger = {

@@ -59,7 +59,7 @@ def test_patients_are_held_out_and_not_only_their_sessions(tmp_path):
     assert "warning" not in report
     frame.insert(0, "device id", np.arange(300) % 40)
     assert "warning: the score holds only for a known 'device id'" in folds_of(tmp_path, frame)[1]
-    assert "--param group='device id'" in folds_of(tmp_path, frame)[1]
+    assert '--param group="device id"' in folds_of(tmp_path, frame)[1]
 
 
 def test_time_of_a_log_wins_over_another_date_even_if_the_newest_row_is_first(tmp_path):

@@ -26,6 +26,7 @@ def as_pair(name, value):
         ("Choose with --param dates=dmy or dates=mdy", "Choose with <dates:dmy> or <dates:mdy>"),
         ("read (--param dates=dmy); first in column 'a b=c'", "read (<dates:dmy>); first in column 'a b=c'"),
         ("x=1 with --param missing=WORD. Also drop='a b'", "x=1 with <missing:WORD>. Also <drop:a b>"),
+        ('use --param drop="a b=c" or texts="it\'s"', "use <drop:a b=c> or <texts:it's>"),
         ("use --param missing=inf,-inf; skip=N skips", "use <missing:inf,-inf>; <skip:N> skips"),
         ("no advice: a=b", "no advice: a=b"),
     ],

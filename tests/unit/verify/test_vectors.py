@@ -22,7 +22,7 @@ VOUCHED = {
 def check(vector: Vector, index: int, folder: Path) -> Report:
     for path, text in vector.files[index].items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
-        (folder / path).write_text(text)
+        (folder / path).write_bytes(text.encode())
     (folder / "polyshare.json").write_bytes(msgspec.json.encode(vector.documents[index]))
     return verify(folder, vector.trust_root)
 

@@ -15,7 +15,6 @@ from polyshare.cli.stack_options import data_option
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Invalid
 from polyshare.settings import Settings
-from polyshare.stack.formats import FORMAT, format_of
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
@@ -102,6 +101,7 @@ def _registry(out: Output, data: str | None, cluster: bool, namespace: str | Non
             yield ports
     else:
         from polyshare.stack.embedded.opened import opened
+        from polyshare.stack.formats import FORMAT, format_of
 
         layout = Layout.find(data)
         if 1 < (format_of(layout) or FORMAT) < FORMAT:

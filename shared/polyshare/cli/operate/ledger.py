@@ -295,4 +295,4 @@ def _read_trust_root(path: Path) -> TrustRoot:
 def _write_json(path: Path, document: object) -> None:
     draft = path.with_name(f".{path.name}.{os.getpid()}")
     draft.write_text(json.dumps(document, indent=2) + "\n")
-    draft.rename(path)
+    draft.replace(path)

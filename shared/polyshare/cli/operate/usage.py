@@ -6,6 +6,7 @@ from contextlib import closing
 
 import click
 
+from polyshare.advice import systems
 from polyshare.api import OrganisationUsage, Usage
 from polyshare.cli.output import Output, echo, style, table, with_json
 from polyshare.domain.sizes import show_bytes
@@ -43,6 +44,7 @@ def usage(out: Output, organisation: str | None, everything: bool, data: str | N
 
 def _from_data_folder(data: str | None, organisation: str | None) -> Usage:
     """Read the database itself, so that it needs neither a role nor a running stack."""
+    systems.refuse_windows("`polyshare usage` with --all or --data", systems.ASK_THE_OPERATOR)
     from polyshare.bootstrap import build
     from polyshare.operations.storage.usage import operator_usage
 

@@ -339,12 +339,10 @@ def _print_credentials(found: InboxCredentials) -> None:
             *([("session token", found.session_token), ("expires", when(found.expires))] if found.expires else []),
         ]
     )
-    token = "AWS_SESSION_TOKEN=… " if found.session_token else ""
     heading(f"Upload a file to {found.prefix}, or files to {found.prefix}NAME/ and finally a dataset.json or _SUCCESS")
-    echo(
-        f"  AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… {token}aws --endpoint-url {found.endpoint} "
-        f"s3 cp --recursive DIR s3://{found.bucket}/{found.prefix}NAME/"
-    )
+    token = ", AWS_SESSION_TOKEN" if found.session_token else ""
+    echo(f"  with the environment variables AWS_ACCESS_KEY_ID{token} and AWS_SECRET_ACCESS_KEY:")
+    echo(f"  aws --endpoint-url {found.endpoint} s3 cp --recursive DIR s3://{found.bucket}/{found.prefix}NAME/")
 
 
 def _for_aws(found: InboxCredentials) -> dict[str, Any]:

@@ -18,7 +18,7 @@ from polyshare.domain.assets import reference_of
 @SIGN
 @with_json
 def edit(out: Output, ref: str, metadata: tuple[str, ...], unset: tuple[str, ...], sign: Path | None) -> None:
-    """Correct the metadata of a dataset or an imported model, such as with --meta description='Handwritten digits'.
+    """Correct the metadata of a dataset or an imported model, such as with --meta description="Handwritten digits".
 
     Records never change, so this registers a next version with the same files, without transferring them. It keeps the
     other fields and the visibility. Aliases and shares stay with the previous version.

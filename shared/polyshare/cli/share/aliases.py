@@ -62,7 +62,7 @@ def list_(out: Output, ref: str) -> None:
             _warn_of_recalls(client, found.moves)
 
 
-@alias.command(epilog="Example: polyshare alias require acme/late@production --dataset acme/march --where 'f1>=0.9'")
+@alias.command()
 @click.argument("ref", metavar="ORG/NAME@ALIAS")
 @click.option("--dataset", required=True, metavar="REF", help="The dataset of the evaluation, in its current version.")
 @click.option(

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING
 
 import click
 
+from polyshare.advice import shell
 from polyshare.api import Descendant, Governed
 from polyshare.cli.output import (
     Output,
@@ -60,7 +60,7 @@ def _print_revoked(found: Governed, version: str, reason: str) -> None:
     echo(f"{style('revoked', fg='red', bold=True)} {version}: {reason}")
     _print(found)
     if any(one.governable and not one.revoked for one in found.descendants):
-        command = shlex.join(["polyshare", "revoke", version, "--reason", reason, "--descendants"])
+        command = shell.join(["polyshare", "revoke", version, "--reason", reason, "--descendants"])
         echo(f"to also revoke what was made from it, run {command}")
     if found.aliases:
         warn("servers refuse the recalled versions; point each alias at a good version")

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from pathlib import Path
 from typing import Any
 
 import click
 
+from polyshare.advice import shell, systems
 from polyshare.cli.output import Output, echo, echo_json, style, table, when, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.cli.use.trust import KEPT
@@ -70,6 +72,7 @@ def login(
     elif token is not None or rpc is not None or trust_root is not None:
         raise Invalid("--token, --rpc and --trust-root need --url: for a registry on this machine they are known")
     else:
+        systems.require_linux("`polyshare login` without --url", systems.USE_A_REGISTRY)
         organisations = {organisation or ORGANISATION: role or ROLE}
         profile = make_profile(Layout.find(data), user or USER, organisations, days * 86_400)
         profile = keep_signers(profile, read_json(path))
@@ -77,7 +80,7 @@ def login(
     if as_json:
         echo_json({"profile": str(path), "url": profile["url"], "organisation": profile["organisation"]})
     elif save is not None:
-        echo(f"saved; to use it:  export POLYSHARE_CONFIG={path}")
+        echo(f"saved; to use it:  {shell.set_variable('POLYSHARE_CONFIG', path)}")
     else:
         _print_login(profile, path)
 
@@ -231,10 +234,10 @@ def join(as_json: bool) -> None:
     Your earlier profile is kept in a file beside the new one.
     """
     path = profile_path(os.environ)
-    link = click.prompt("link", err=True) if sys.stdin.isatty() else sys.stdin.readline()
+    line = click.prompt("link", err=True) if sys.stdin.isatty() else sys.stdin.readline()
     if path.exists() and sys.stdin.isatty() and not as_json:
         click.confirm(f"Replace your profile {path}? A copy is kept.", default=True, abort=True, err=True)
-    profile = keep_signers(accept(link.strip()), read_json(path))
+    profile = keep_signers(accept(_link_in(line)), read_json(path))
     kept = keep_profile(path)
     save_profile(path, profile)
     if as_json:
@@ -243,4 +246,11 @@ def join(as_json: bool) -> None:
     else:
         _print_login(profile, path)
         if kept:
-            echo(f"your earlier profile is kept; to use it:  export POLYSHARE_CONFIG={kept}", err=True)
+            command = shell.set_variable("POLYSHARE_CONFIG", kept)
+            echo(f"your earlier profile is kept; to use it:  {command}", err=True)
+
+
+def _link_in(line: str) -> str:
+    """The echo of cmd keeps the quotes around the link, and PowerShell can put a byte order mark before it."""
+    found = re.search(r"https?://[^\s'\"]+", line)
+    return found[0] if found else line

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from polyshare.advice import systems
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option
 from polyshare.errors import Invalid
@@ -48,6 +49,10 @@ def doctor(
     as_json: bool,
 ) -> None:
     """Diagnose this machine and its registry, and suggest fixes. The exit code is 1 if there is a problem."""
+    if cluster:
+        systems.refuse_windows("`polyshare doctor --cluster`", "It uses the code of the registry.")
+    else:
+        systems.require_linux("`polyshare doctor`", f"{systems.USE_A_REGISTRY} To test your login, run polyshare list.")
     from polyshare.stack.doctor.machine import examine
 
     if cluster and gpu:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from polyshare.advice import shell
 from polyshare.cli.output import Bars, echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option, reporter, served
 from polyshare.errors import Unavailable
@@ -77,7 +78,7 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
         echo(f"  you are {running.user}, admin of {running.organisation} (profile: {running.profile})")
     else:
         echo("  you are logged in to another registry; to use this one:")
-        echo(f"    export POLYSHARE_CONFIG={running.profile}")
+        echo(f"    {shell.set_variable('POLYSHARE_CONFIG', running.profile)}")
     echo("  add data:      polyshare dataset add FOLDER --name NAME")
     echo("  in a browser:  polyshare web")
     echo("  another user:  polyshare invite NAME" + option)

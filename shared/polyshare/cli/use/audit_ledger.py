@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from polyshare.cli.output import Output, echo, fields, style, when, with_json
+from polyshare.cli.output import Output, echo, fields, mark, when, with_json
 from polyshare.errors import Misconfigured
 from polyshare.verify import prove_with
 
@@ -31,9 +31,9 @@ def audit_ledger(out: Output, rpc: str | None) -> int:
 
     def print_text() -> None:
         for problem in found.problems:
-            echo(f"  {style('✗', fg='red')} {problem}")
+            echo(f"  {mark('✗', 'red')} {problem}")
         if not found.problems:
-            echo(f"  {style('✓', fg='green')} the registry shows all {found.count} records of its ledger")
+            echo(f"  {mark('✓', 'green')} the registry shows all {found.count} records of its ledger")
         fields([("head", found.head), ("as of", when(found.time)), ("vouched for by", found.vouched)])
 
     out.answer(found, print_text)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from polyshare.advice import shell
 from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
@@ -48,7 +48,7 @@ def fetch(
     onnx: bool,
     max_age: int | None,
 ) -> None:
-    """Download and verify an asset's files, or only some: files, folders, or patterns such as '*.csv'.
+    """Download and verify an asset's files, or only some: files, folders, or patterns such as "*.csv".
 
     After an interruption, run the same command to resume. A folder with another version of the same name is updated.
     """
@@ -90,7 +90,7 @@ def fetch(
         if fetched.revoked_sources:
             echo(style(f"warning: REVOKED sources: {', '.join(fetched.revoked_sources)}", fg="yellow"), err=True)
         if part == "main":  # verify knows only these files
-            following(f"polyshare verify {shlex.quote(str(folder))}")
+            following(f"polyshare verify {shell.quote(folder)}")
 
     out.answer(answer, print_text)
 

@@ -143,6 +143,8 @@ def run(
     columns = [name.strip() for row in csv.reader(keep, skipinitialspace=True) for name in row]
     cache = Layout.find().environments
     no_sandbox = unsandboxed.reason(target, cache)
+    if not no_sandbox:
+        target.check_devices()
     with _onnx(out, model, allow_revoked, no_sandbox) as path:
         if no_sandbox:
             echo(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits", err=True)
@@ -185,6 +187,7 @@ def conform(out: Output, model: str, attest: AttestOptions, target: Target, limi
     from polyshare.hardware.conform import conform as run_test
     from polyshare.hardware.statement import statement_of
 
+    target.check_devices()
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
         document = client.translation(model) or client.document(model)
         if document.kind != "translation":  # only the platform's certificates count
@@ -248,7 +251,9 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
-    with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client(cache=True) as client:
+    # After an error, ONNX Runtime can still have a model's weights open, which Windows then can't delete.
+    temporary = tempfile.TemporaryDirectory(prefix="polyshare-fetch-", ignore_cleanup_errors=True)
+    with temporary as folder, out.client(cache=True) as client:
         document = _runnable(client, model, no_sandbox)
         fetched = client.fetch(document, Path(folder), progress=out.progress)
         if no_sandbox:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
-from polyshare.cli.output import Output, echo, style, with_json
+from polyshare.cli.output import Output, echo, mark, style, with_json
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Unavailable
 from polyshare.stack.layout import Layout
@@ -44,7 +44,7 @@ def reproduce(out: Output, ref: str, attest: AttestOptions) -> int:
 
     def print_text() -> None:
         for path, is_same in found.files.items():
-            echo(f"  {style('✓', fg='green') if is_same else style('✗', fg='red')} {path}")
+            echo(f"  {mark('✓', 'green') if is_same else mark('✗', 'red')} {path}")
         if found.first_checkpoint:
             echo(f"  the first checkpoint that differs: {found.first_checkpoint}")
         for name, difference in found.differs.items():

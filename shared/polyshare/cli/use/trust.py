@@ -63,7 +63,7 @@ def pin(out: Output, source: Path | None) -> None:
 @with_json
 def signer(out: Output, name: str, key: Path) -> None:
     """Require that assets are signed, and trust NAME's Ed25519 SSH key as a signer."""
-    line = key.read_text().strip()
+    line = key.read_text("utf-8", "replace").strip()
     found = fingerprint(parse_key(line))
     saved = read_profile(profile_path(os.environ))
     if not saved.get("ledger"):

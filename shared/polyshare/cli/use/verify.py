@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import shlex
 from importlib import resources
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -11,8 +10,9 @@ from typing import TYPE_CHECKING
 import click
 import msgspec
 
+from polyshare.advice import shell
 from polyshare.api import Disclosure
-from polyshare.cli.output import Output, echo, following, style, with_json
+from polyshare.cli.output import Output, echo, following, mark, style, with_json
 from polyshare.cli.units import max_age_option
 from polyshare.cli.use.trust_root import chosen, is_first_use
 from polyshare.domain import decoding
@@ -125,7 +125,7 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
 
     def print_text() -> None:
         echo(f"{style('wrote', fg='green', bold=True)} {file}, {len(data):,} bytes")
-        following(f"polyshare verify FILE --proof {shlex.quote(str(file))} --offline")
+        following(f"polyshare verify FILE --proof {shell.quote(file)} --offline")
 
     out.answer({"file": str(file), "bytes": len(data), "id": document.id}, print_text)
 
@@ -157,7 +157,7 @@ def disclose(out: Output, ref: str, names: tuple[str, ...], output: Path) -> Non
 
     def print_text() -> None:
         echo(f"{style('wrote', fg='green', bold=True)} {output}, {len(data):,} bytes")
-        following(f"polyshare verify {shlex.quote(str(output))}")
+        following(f"polyshare verify {shell.quote(output)}")
 
     out.answer({"file": str(output), "fields": names}, print_text)
 
@@ -235,8 +235,7 @@ def _print_report(report: Report) -> None:
     echo(f"{report.path}  {style(report.subject, bold=True)}" if report.subject else report.path)
     width = max((len(claim.label) for claim in report.claims), default=0)
     for claim in report.claims:
-        mark, colour = _MARKS[claim.outcome]
-        echo(f"  {style(mark, fg=colour)} {claim.label:<{width}}  {claim.detail}")
+        echo(f"  {mark(*_MARKS[claim.outcome])} {claim.label:<{width}}  {claim.detail}")
     counts = [(outcome, sum(claim.outcome == outcome for claim in report.claims)) for outcome in _MARKS]
     summary = ", ".join(f"{count} {outcome}" for outcome, count in counts if count)
     if report.vouched:

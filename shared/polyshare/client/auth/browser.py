@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import time
 import webbrowser
 from concurrent.futures import ThreadPoolExecutor
@@ -42,6 +43,8 @@ def open_link(link: str) -> bool:
 
 def _is_ours(port: int) -> bool:
     """Whether the other end of a connection belongs to our user, or to root. Only Linux says it."""
+    if sys.platform != "linux":
+        return True
     try:
         lines = Path("/proc/net/tcp").read_text().splitlines()[1:]
     except OSError:

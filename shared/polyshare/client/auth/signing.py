@@ -16,7 +16,7 @@ def sign(key: Path, statement: bytes) -> str:
     command = ["ssh-keygen", "-q", "-Y", "sign", "-n", NAMESPACE, "-f", str(key.expanduser())]
     try:
         public = key.expanduser().with_name(key.name.removesuffix(".pub") + ".pub")
-        parse_key(public.read_text())
+        parse_key(public.read_text("utf-8", "replace"))
         done = subprocess.run(command, input=statement, capture_output=True, timeout=_SECONDS, check=True)
     except (OSError, UnicodeError, subprocess.TimeoutExpired) as error:
         raise Misconfigured(f"can't sign with {key}: {error}") from error

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO
 
 from polyshare.errors import Misconfigured
 
@@ -36,7 +36,7 @@ class Cache:
     def has(self, sha256: str) -> bool:
         return os.path.isfile(self.folder / sha256)
 
-    def copy(self, sha256: str, target: BinaryIO) -> bool:
+    def copy(self, sha256: str, target: IO[bytes]) -> bool:
         """Write a file to `target`. False if it is missing or damaged."""
         try:
             source = (self.folder / sha256).open("rb")
@@ -54,7 +54,7 @@ class Cache:
                 (self.folder / sha256).unlink()
         return state.hexdigest() == sha256
 
-    def add(self, sha256: str, source: BinaryIO) -> None:
+    def add(self, sha256: str, source: IO[bytes]) -> None:
         temporary = self.folder / f"{sha256}.{secrets.token_hex(4)}"
         with suppress(OSError):
             self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)

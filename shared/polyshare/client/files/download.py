@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from functools import partial
 from itertools import groupby
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO
 
 from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls
 from polyshare.client.endpoint import Endpoint, segment
@@ -94,7 +94,7 @@ class StoredPart:
         self,
         path: str,
         signed: DownloadUrl,
-        target: BinaryIO,
+        target: IO[bytes],
         size: int,
         number: int,
         sha256: bytes | None,
@@ -117,7 +117,7 @@ class StoredPart:
         renewing(get, signed, renew)
 
     def unpack(
-        self, pack: Pack, signed: DownloadUrl, buffer: BinaryIO, take: Callable[[ListedFile, bytes], None]
+        self, pack: Pack, signed: DownloadUrl, buffer: IO[bytes], take: Callable[[ListedFile, bytes], None]
     ) -> None:
         """Download files of a pack through a temporary file, and pass each to `take`, unchecked."""
         path, files = pack
@@ -224,7 +224,7 @@ class _File:
 
         return download
 
-    def reuse(self, file: BinaryIO, number: int) -> bool:
+    def reuse(self, file: IO[bytes], number: int) -> bool:
         """Take a part from the file that this one replaces, if it is the same there."""
         if not self.replaces:
             return False
@@ -255,20 +255,20 @@ class _File:
             self.hashed += 1
 
 
-def _is_valid(file: BinaryIO, size: int, number: int, sha256: bytes) -> bool:
+def _is_valid(file: IO[bytes], size: int, number: int, sha256: bytes) -> bool:
     """Check a part that is on disk."""
     state = hashlib.sha256()
     hash_part(file, size, number, state)
     return state.digest() == sha256
 
 
-def hash_part(file: BinaryIO, size: int, number: int, state: hashlib._Hash) -> None:
+def hash_part(file: IO[bytes], size: int, number: int, state: hashlib._Hash) -> None:
     """Add a part of a file to a hash."""
     for block in _blocks(file, size, number):
         state.update(block)
 
 
-def _blocks(file: BinaryIO, size: int, number: int) -> Iterator[bytes]:
+def _blocks(file: IO[bytes], size: int, number: int) -> Iterator[bytes]:
     start, length = part_range(size, number)
     file.seek(start)
     while length and (block := file.read(min(length, 1024 * 1024))):

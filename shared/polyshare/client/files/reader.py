@@ -77,7 +77,7 @@ class RawFile(io.RawIOBase):
             self._fetch(number)
         self._check_whole()
         self._file.seek(self._position)
-        read = self._file.readinto(into[:count])
+        read: int = self._file.readinto(into[:count])
         self._position += read
         return read
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from polyshare.disk.hashing import sha256_files
+from polyshare.disk.links import is_link
 from polyshare.disk.progress import Progress, with_progress
 from polyshare.domain.listing import ListedFile
 
@@ -32,7 +33,7 @@ def survey(
     stamps = _stamps(folder, listed)
     if not stamps:
         return {}
-    links = {above for above in folders_above(stamps) if os.path.islink(f"{folder}/{above}")}
+    links = {above for above in folders_above(stamps) if is_link(f"{folder}/{above}")}
     plausible = {(file.path.casefold(), file.size) for file in listed}  # some systems ignore case
     found: dict[str, FoundFile] = {}
     sizes: dict[str, int] = {}  # of the files to hash

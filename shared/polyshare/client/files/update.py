@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,6 +11,7 @@ from itertools import groupby
 from pathlib import Path
 
 from polyshare.client.files.survey import FoundFile, folders_above, has, stamp_of
+from polyshare.disk.links import is_link
 from polyshare.domain.listing import ListedFile
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict
@@ -55,6 +57,8 @@ class Update:
         update = cls(folder, found, written, removed, [file.path for file in occupied if file.path not in free])
         update._check_way()
         update._check_permissions()
+        if sys.platform == "win32":
+            update._check_not_in_use()
         if update.replaced and not force:
             raise Occupied(
                 f"{folder} has different files at {few(update.replaced)}, which the registry can't bring back: "
@@ -105,7 +109,7 @@ class Update:
             )
 
     def _check_links(self, paths: Sequence[str]) -> None:
-        if links := sorted(above for above in folders_above(paths) if os.path.islink(f"{self.folder}/{above}")):
+        if links := sorted(above for above in folders_above(paths) if is_link(f"{self.folder}/{above}")):
             raise Conflict(
                 f"fetch never writes through a symbolic link: remove {few(links)} from {self.folder}, "
                 "or choose another folder (-o)"
@@ -121,6 +125,17 @@ class Update:
                 raise Conflict(f"{place} is read-only: allow writing, or choose another folder (-o)")
             if place.stat().st_dev != self.folder.stat().st_dev:
                 raise Conflict(f"{place} is on another file system than {self.folder}: choose another folder (-o)")
+
+    def _check_not_in_use(self) -> None:
+        """Windows replaces and deletes no file that is read-only, or open in a program. Raises Conflict."""
+        for path in self.found.keys() & {*self.removed, *(file.path for file in self.written)}:
+            place = self.folder / path
+            if not os.access(place, os.W_OK):
+                raise Conflict(f"{place} is read-only: allow writing, or choose another folder (-o)")
+            try:
+                place.rename(place)  # it changes nothing, but needs the same access
+            except PermissionError as error:
+                raise Conflict(f"{place} is open in a program: close it, and fetch again") from error
 
     def _displaced(self) -> list[Path]:
         """The folders at the paths of new files."""
@@ -152,4 +167,4 @@ def _parent(path: str) -> str:
 
 
 def _is_folder(place: str | Path) -> bool:
-    return os.path.isdir(place) and not os.path.islink(place)
+    return os.path.isdir(place) and not is_link(place)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from polyshare.advice import installing
 from polyshare.api import Environment
 from polyshare.errors import Invalid
 from polyshare.jobs.requirements import without_passwords
@@ -107,7 +108,7 @@ class Resolver:
     def _uv(self, *arguments: str) -> None:
         uv = shutil.which("uv", path=sysconfig.get_path("scripts")) or shutil.which("uv")
         if uv is None:
-            raise Unresolvable("uv is not installed: run pip install uv")
+            raise Unresolvable(f"uv is not installed: {installing.install('uv')}")
         target = self.environment
         command = [uv, "pip", *arguments, "--quiet", "--color=never", "--only-binary=:all:", "--python", sys.executable]
         command += [f"--python-version={target.python}", f"--python-platform={target.platform}"]

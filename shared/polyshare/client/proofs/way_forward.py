@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-import shlex
 
+from polyshare.advice import shell
 from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import is_memory_saved
 
@@ -28,7 +28,7 @@ def _steps(profile: Profile) -> str:
 
 def _accept(profile: Profile) -> str:
     if profile.trust_file:
-        command = f"polyshare trust accept --trust {shlex.quote(str(profile.trust_file))}"
+        command = f"polyshare trust accept --trust {shell.quote(profile.trust_file)}"
         return f"use this program's user and variables to run {command}"
     if profile.path:
         return "run polyshare trust accept"

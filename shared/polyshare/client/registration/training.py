@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare import api
+from polyshare.advice import systems
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.proofs.documents import checked_document
@@ -27,6 +28,7 @@ from polyshare.domain.selection import Selection
 from polyshare.domain.signature import training_root
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
+from polyshare.sandbox import definitions
 from polyshare.verify.document import content_of, job_request_of
 
 
@@ -156,10 +158,8 @@ def _pin(connection: Connection, request: api.RegisterModel, source: str | None)
 
     Inputs are verified and named by their ids, the environment by its digest: so the registry can't choose others.
     """
-    from polyshare.sandbox.environment import resolve  # late: only a signed training needs the sandbox
-
     if "@sha256:" not in request.image:
-        request.image = resolve(request.image)
+        request.image = _pinned_environment(request.image)
     named = dict(request.inputs) if request.dataset is None else {**request.inputs, "dataset": request.dataset}
     if request.resume is not None:
         named[RESUMED] = request.resume
@@ -181,3 +181,12 @@ def _pin(connection: Connection, request: api.RegisterModel, source: str | None)
             "source": source,
         }
     )
+
+
+def _pinned_environment(reference: str) -> str:
+    if reference.startswith("uv:"):
+        return definitions.pin(reference)
+    systems.refuse_windows("signing with an image's tag", "Name the image by its digest instead: oci:IMAGE@sha256:….")
+    from polyshare.sandbox.environment import resolve  # late: Windows can't import it
+
+    return resolve(reference)

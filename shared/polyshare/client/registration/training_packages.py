@@ -11,6 +11,7 @@ from functools import partial
 from os import PathLike
 from pathlib import Path
 
+from polyshare.advice import shell
 from polyshare.api import RegisterModel
 from polyshare.client import queries
 from polyshare.client.connection import Connection
@@ -39,7 +40,7 @@ def find(
         return file
     nearby = Path(source).rglob("[Rr]equirements.txt") if Path(source).is_dir() else [file.parent.with_name(file.name)]
     if other := next((path for path in nearby if path.is_file() and "site-packages" not in path.parts), None):
-        progress.note(f"{other} is not used: to install it, add --requirements {other}")
+        progress.note(f"{other} is not used: to install it, add --requirements {shell.quote(other)}")
     return None
 
 

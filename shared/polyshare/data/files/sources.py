@@ -96,7 +96,8 @@ def find(path: Path, name: str = "") -> list[Source]:
     """A file, or the files below a folder, sorted. Their names start with `name`. Archives count as folders."""
     if not path.is_dir():
         return _members(Source(name or path.name, path))
-    files = sorted(one for one in path.rglob("*") if one.is_file() and not one.is_symlink())
+    files = [file for file in path.rglob("*") if file.is_file() and not file.is_symlink()]
+    files.sort(key=lambda file: file.parts)  # Windows compares paths without their case
     inside = {one.relative_to(path).as_posix(): one for one in files}
     kept = (Source(f"{name}/{at}" if name else at, one) for at, one in inside.items() if not is_clutter(at))
     return [member for source in kept for member in _members(source)]

@@ -50,11 +50,11 @@ class Destination:
     def write(self, name: str, text: str, is_generated: Callable[[str], bool]) -> None:
         """Write a generated file. One that `is_generated` too is overwritten."""
         target = self._folder / name
-        present = target.read_text(errors="replace") if target.is_file() else None
+        present = target.read_text("utf-8", "replace") if target.is_file() else None
         if present == text:
             return
         with self._staging() as staging:
-            (staging / name).write_text(text)
+            (staging / name).write_text(text, "utf-8")
             if present is not None and is_generated(present):
                 (staging / name).replace(target)
             else:

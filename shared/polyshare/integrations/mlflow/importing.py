@@ -12,12 +12,12 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from shlex import quote as shell_quote
 from typing import Any
 
 import mlflow
 from mlflow import MlflowClient
 
+from polyshare.advice import shell
 from polyshare.api import Listed, Registered
 from polyshare.client import Client
 from polyshare.client.notebook import default_progress
@@ -208,7 +208,7 @@ class _Import:
         self.client.revoke(asset, "deleted in MLflow before the import")
 
     def _advice(self) -> str:
-        return f"choose a name with  polyshare model import {shell_quote(SCHEME + self.model)} --name NAME"
+        return f"choose a name with  polyshare model import {shell.quote(SCHEME + self.model)} --name NAME"
 
 
 def _split(source: str) -> tuple[str, int | None]:

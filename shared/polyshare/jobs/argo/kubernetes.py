@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from polyshare.advice.installing import install_extra
 from polyshare.errors import Conflict, Invalid, Misconfigured, PolyshareError, Unavailable
 
 try:
@@ -22,7 +23,7 @@ try:
     from urllib3.exceptions import HTTPError
     from yaml import YAMLError
 except ImportError as error:
-    raise Misconfigured("the Kubernetes client is not installed: pip install 'polyshare[cluster]'") from error
+    raise Misconfigured(f"the Kubernetes client is not installed: {install_extra('cluster')}") from error
 
 Object = dict[str, Any]
 _ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from polyshare.domain.assets import Kind
 from polyshare.errors import Conflict, Forbidden, Mismatch, Unavailable
@@ -27,9 +28,11 @@ from polyshare.ledger.chain.contract import (
 from polyshare.ledger.chain.keys import Signer
 from polyshare.ledger.chain.read import check_contracts
 from polyshare.ledger.chain.signing import sign_transaction
-from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.rpc import Rpc, hexadecimal, octets
 from polyshare.ports import TrustRoot
+
+if TYPE_CHECKING:  # Windows can't import the journal
+    from polyshare.ledger.embedded.journal import Journal
 
 _MOST_SENT = 500  # search at most this many transactions of a key for its registry
 _PAGE = 100  # contracts per request

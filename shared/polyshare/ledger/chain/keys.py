@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import secrets
+import sys
 from pathlib import Path
 from typing import Protocol
 
@@ -66,7 +67,7 @@ def load_key(path: str | Path) -> Key:
             text = file.read(1024).strip()
     except OSError as error:
         raise Misconfigured(f"the ledger key {path} can't be read: {error.strerror}") from error
-    if is_shared(status) and status.st_uid == os.geteuid():
+    if sys.platform != "win32" and is_shared(status) and status.st_uid == os.geteuid():
         raise Misconfigured(f"other users can read the ledger key {path}: run chmod 600 {path}")
     try:
         secret = bytes.fromhex(text.decode("ascii").removeprefix("0x"))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
 import sqlalchemy as sa
 
+from polyshare.advice import shell
 from polyshare.api import Evaluation, Requirement
 from polyshare.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.catalogue.tables import aliases, assets
@@ -157,12 +157,12 @@ def _check_rows(view: Evaluation, model: Asset, *, is_shown: bool) -> None:
 
 
 def _evaluate_command(requirement: Requirement, name: str) -> str:
-    command = shlex.join(["polyshare", "evaluate", name, "--dataset", requirement.dataset, "--wait"])
+    command = shell.join(["polyshare", "evaluate", name, "--dataset", requirement.dataset, "--wait"])
     return f"{command} {_as_flags(requirement.parameters)}".rstrip()
 
 
 def _as_flags(parameters: Mapping[str, str]) -> str:
-    return " ".join(f"--param {shlex.quote(f'{name}={value}')}" for name, value in parameters.items())
+    return " ".join(f"--param {shell.quote(f'{name}={value}')}" for name, value in parameters.items())
 
 
 def _evaluation(connection: sa.Connection, requirement: Requirement, translation: Asset) -> Asset | None:

@@ -40,7 +40,7 @@ def require(connection: sa.Connection, ports: Ports, caller: Caller, model: Asse
     """Set the requirement of an alias on one dataset. The model and its aliases must be locked. Raises Invalid."""
     bounds = [bound for text in body.where for bound in read_bounds(text)]
     if not bounds and not body.no_worse:
-        raise Invalid("a requirement needs a bound, such as --where 'f1>=0.9', or a metric for --no-worse")
+        raise Invalid('a requirement needs a bound, such as --where "f1>=0.9", or a metric for --no-worse')
     for metric in body.no_worse:
         check_metric(metric)
     dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now(), model.organisation)

@@ -90,7 +90,9 @@ def _first(sizes: Mapping[str, int], *, is_dataset: bool) -> Source | None:
 
 def _read(path: str, data: bytes, request: Mapping[str, Any]) -> Excerpt:
     if importlib.util.find_spec("pyarrow") is None:
-        return Excerpt(path, notices=["notice: for previews, install polyshare with its extra 'tables'"])
+        return Excerpt(
+            path, notices=["notice: for previews, install polyshare with its extra 'tables' (docs/install.md)"]
+        )
     if _child().poll() is not None:
         _child.cache_clear()
     child, is_late = _child(), False

@@ -7,9 +7,15 @@ from typing import NoReturn
 
 import click
 
+from polyshare.advice import systems
 from polyshare.cli.extension import Plain
 from polyshare.cli.output import Output, with_json
 from polyshare.serving.commands.follow import Follow, configure_logs, refuse_given, with_follow
+
+_INSTEAD_OF_A_LINK = (
+    "Windows can't switch a link to a folder in one step. polyshare serve follows an alias here too. "
+    "For files, schedule a fetch without --watch and then polyshare verify, which fails after a recall."
+)
 
 
 @click.command()
@@ -30,9 +36,10 @@ def watch(
     **_: object,
 ) -> int | None:
     """With --watch, the destination is a link. It is switched when the alias moves, and removed when the version is
-    revoked. The options from --exec to --trust need --watch.
+    revoked. It is not available on Windows. The options from --exec to --trust need --watch.
     """
     if watch:
+        systems.refuse_windows("`polyshare fetch --watch`", _INSTEAD_OF_A_LINK)
         refuse_given(("paths", "part", "force"), "does not work with --watch")
         configure_logs(out)
         _keep_link(ref, output, command, follow, max_age, onnx=onnx)

@@ -33,6 +33,7 @@ from polyshare.transport.transfer import ATTEMPTS
 from polyshare.verify.document import PARTIAL
 from tests.fakes.ledger import FakeLedger
 from tests.support.proven_world import World
+from tests.support.systems import posix_only
 
 LARGE = os.urandom(2 * SMALLEST_PART + 9)
 FILES = {"a.csv": b"1,2\n", "deep/er/b.bin": os.urandom(1000), "empty": b"", "large.bin": LARGE}
@@ -188,6 +189,7 @@ def test_folder_of_another_asset_is_refused(registry: Any, client: Client, tmp_p
         run(client, other, tmp_path / "out")
 
 
+@posix_only
 def test_paths_outside_the_folder_are_refused(registry: Any, client: Client, tmp_path: Path) -> None:
     for path in ("../a", "/etc/a", "a/../../b", "polyshare.json"):
         made = document(registry, {path: b"a"})

@@ -16,6 +16,7 @@ from polyshare.disk.progress import Silent
 from polyshare.disk.scan import scan
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.transport.connections import Aborted
+from tests.support.systems import posix_only
 
 
 class Recorder(Silent):
@@ -201,6 +202,7 @@ def test_small_files_travel_together(store: Any, registry: Any, client: Client, 
     assert len(registry.requests) == 2 * requests, "the same files give the same packs"
 
 
+@posix_only
 def test_file_that_the_user_names_can_be_a_link(tmp_path: Path) -> None:
     (tmp_path / "data").write_bytes(b"1")
     link = tmp_path / "a.csv"
@@ -208,6 +210,7 @@ def test_file_that_the_user_names_can_be_a_link(tmp_path: Path) -> None:
     assert scan(link) == ([("a.csv", str(link))], [])
 
 
+@posix_only
 def test_links_pipes_and_empty_folders_are_refused(tmp_path: Path) -> None:
     with pytest.raises(errors.Invalid, match="no files"):
         scan(tmp_path)
@@ -221,6 +224,7 @@ def test_links_pipes_and_empty_folders_are_refused(tmp_path: Path) -> None:
         scan(tmp_path)
 
 
+@posix_only
 def test_non_portable_file_names_are_refused(tmp_path: Path) -> None:
     (Path(os.fsencode(tmp_path).decode()) / "a\nb").write_text("x")
     with pytest.raises(errors.Invalid, match="control character"):

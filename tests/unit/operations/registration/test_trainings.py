@@ -73,7 +73,7 @@ def test_wrong_inputs_are_refused(world: World, dataset: str | None, inputs: dic
 @pytest.mark.parametrize(
     ("program", "reason"),
     [
-        ("my fit.ipynb", "is a notebook.*jupytext --to py 'my fit.ipynb'`, and set program to my fit.py"),
+        ("my fit.ipynb", 'is a notebook.*jupytext --to py "my fit.ipynb"`, and set program to my fit.py'),
         ("train.py", "train.ipynb is a notebook"),
         ("pkg", "set program to the file to run, such as src/pkg/__main__.py"),
     ],
