@@ -54,10 +54,15 @@ coverage: setup-dev  ## the lines that the quick and the slow tests reach, also 
 	$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 900 $(UNMEASURABLE) $(TESTS); passed=$$?; \
 	  $(BIN)/coverage combine -q && $(BIN)/coverage report && exit $$passed
 
-lint: setup-dev  ## style, types, and the layers of imports
+# The modules that a client on Windows never runs. In all others, mypy finds the names that Windows lacks.
+NOT_ON_WINDOWS := ^functions/ polyshare/(operations|page|ledger/embedded|client/local)/ stack/(?!layout). \
+  jobs/(local/|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook
+
+lint: setup-dev  ## style, types for Linux and for Windows, and the layers of imports
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
+	$(BIN)/mypy --platform win32 --cache-dir .make/mypy-win32 --follow-imports silent $(NOT_ON_WINDOWS:%=--exclude '%')
 	$(BIN)/lint-imports
 	$(BIN)/python -m tools.program_types
 
@@ -116,6 +121,12 @@ test-inboxes: setup-dev .make/azurite  ## inboxes of every cloud, Azure's on Azu
 test-arm64: .make/dev  ## the client, the verifier and predictions on arm64, under emulation (needs qemu-user-static and mmdebstrap)
 	$(BIN)/pytest -rs --timeout 1800 tests/arm64
 
+test-windows: .make/windows/ready  ## every command of the client, and tests/portable, with Windows's Python under Wine (needs wine, wine64 and binutils)
+	$(BIN)/pytest -m '' --timeout 1800 tests/windows $(TESTS)
+
+test-windows-quick: .make/windows/ready  ## the part of test-windows that CI runs
+	$(BIN)/pytest --timeout 900 tests/windows $(TESTS)
+
 test-cluster: setup-dev  ## jobs on the cluster that KUBECONFIG names; says what is missing (tests/cluster/conftest.py)
 	$(BIN)/pytest -rs tests/cluster
 
@@ -151,6 +162,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) -c requirements/dev.txt --group setup -o requirements/setup.txt
 	$(LOCK) -c requirements/dev.txt --group programs -o requirements/programs.txt
 	$(LOCK) -c requirements/dev.txt pyproject.toml --extra embedded --extra predict -o requirements/embedded.txt
+	$(LOCK) -c requirements/dev.txt -c requirements/setup.txt pyproject.toml --extra predict --extra ledger --group portable -o requirements/portable.txt
 	$(LOCK) pyproject.toml --all-extras --group bench -o requirements/bench.txt
 	$(LOCK) --group docs -o requirements/docs.txt
 	$(LOCK) --no-deps --group data -o requirements/data.txt
@@ -164,6 +176,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) -c requirements/dev.txt pyproject.toml --extra predict --extra telemetry -o requirements/serve.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra ledger -o requirements/ledger.txt
 	$(BIN)/python requirements/programs.py --lock $(PROGRAMS) $(TERRAFORM_PROGRAMS) $(CI_PYTHON)
+	CONDA_SUBDIR=win-64 $(BIN)/python requirements/programs.py --lock $(CI_PYTHON)
 
 ENVIRONMENT = shared/environments/$(NAME)
 # A translator gets the versions of its framework's trainer, so that it can load what that saved.
@@ -222,6 +235,11 @@ KUBECTL := $(shell awk '/terraform-provider-kubectl/ { print substr($$2, 2) }' t
 	  -o "$$providers/gavinbunney/kubectl/$(KUBECTL)/linux_$$("$$go" env GOARCH)/" github.com/gavinbunney/terraform-provider-kubectl
 	@touch $@
 
+.make/windows/ready: requirements/programs-win-64.lock requirements/portable.txt pyproject.toml tests/windows/wine.py | .make/dev
+	@echo "installing Python for Windows"
+	@$(BIN)/python -m tests.windows.wine
+	@touch $@
+
 .make/geth-quorum: tests/qbft/go.mod tests/qbft/go.sum tests/qbft/tools.go
 	@mkdir -p .make
 	@for tool in go gcc; do command -v $$tool >/dev/null || { echo "$$tool is missing: GoQuorum, the node of the test network, is built with go (1.21 or newer) and gcc"; exit 1; }; done
@@ -264,4 +282,4 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 -include contracts/contracts.mk
 .PHONY: help setup setup-dev demo demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
   compile-tests test-exhaustive test-translation test-tables test-terraform test-simulation test-guarantees test-faults test-qbft test-witness test-keycloak test-podman \
-  test-inboxes test-arm64 test-cluster test-platform test-upgrade test-images
+  test-inboxes test-arm64 test-windows test-windows-quick test-cluster test-platform test-upgrade test-images

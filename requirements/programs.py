@@ -2,6 +2,7 @@
 
 programs-<platform>.lock fixes versions and hashes; `--lock` in place of the folder writes it anew. On platforms without
 such a file, the newest versions are installed. Set RUNS_AT if the folder will be moved, such as into an image.
+CONDA_SUBDIR selects another platform, such as win-64.
 """
 
 from __future__ import annotations
@@ -15,16 +16,19 @@ from rattler import Subdir, VirtualPackage, install, solve
 
 
 async def main(folder: str, *names: str) -> None:
-    lock = Path(__file__).with_name(f"programs-{Subdir.current()}.lock")
+    platform = Subdir(os.environ.get("CONDA_SUBDIR") or str(Subdir.current()))
+    lock = Path(__file__).with_name(f"programs-{platform}.lock")
     locked = lock.read_text("utf-8").splitlines() if folder != "--lock" and lock.exists() else []
     machine = VirtualPackage.detect()
-    records = await solve(["conda-forge"], names, constraints=locked, virtual_packages=machine)
+    records = await solve(
+        ["conda-forge"], names, platforms=[platform, "noarch"], constraints=locked, virtual_packages=machine
+    )
     if folder == "--lock":
         lines = (f"{record.name.normalized} =={record.version}[sha256={record.sha256.hex()}]\n" for record in records)
         lock.write_text("".join(sorted(lines)), "utf-8")
     else:
         runs_at = os.environ.get("RUNS_AT")  # programs know their folder
-        await install(records, Path(folder).resolve(), alternative_target_prefix=runs_at)
+        await install(records, Path(folder).resolve(), platform=platform, alternative_target_prefix=runs_at)
 
 
 asyncio.run(main(*sys.argv[1:]))

@@ -18,7 +18,7 @@ jobs:
       matrix:
         make: # together, all that .ci/run runs without arguments
           - lint docs test test-contracts-quick
-          - test-terraform
+          - test-terraform test-windows-quick
           - test-slow TESTS=tests/translation
           - test-slow TESTS=tests/releases
           - test-slow TESTS=tests/e2e
@@ -29,3 +29,21 @@ jobs:
           fetch-depth: 0  # tests/releases runs earlier releases
       - uses: ./.github/actions/runner
       - run: .ci/run ${{ matrix.make }}
+  client:
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-latest, macos-latest]
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: python -m pip install --require-hashes -r requirements/portable.txt
+      - run: python -m pip install --no-deps --no-build-isolation --editable .
+      - run: python -m pytest @tests/portable/tests.txt

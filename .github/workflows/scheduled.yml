@@ -28,6 +28,7 @@ jobs:
           - test-images TESTS="-k 'torch or tensorflow'"
           - test-images TESTS="-k 'not torch and not tensorflow'"
           - test-arm64
+          - test-windows
           - test-simulation
           - test-guarantees
           - test-faults
@@ -41,6 +42,8 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y busybox-static
       - if: contains(matrix.make, 'test-arm64')
         run: sudo apt-get update && sudo apt-get install -y qemu-user-static mmdebstrap debian-archive-keyring
+      - if: contains(matrix.make, 'test-windows')
+        run: sudo apt-get update && sudo apt-get install -y --no-install-recommends wine wine64 binutils
       - name: Draw a seed
         run: |
           seed=$(shuf -i 1-1000000000 -n 1)

@@ -7,14 +7,12 @@ import os
 import signal
 import sqlite3
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.support.machine import Machine, polyshare_command, wait_until
-from tests.support.paths import SUPPORT
 
 
 @pytest.fixture
@@ -50,28 +48,6 @@ def test_fetched_dataset_equals_registered_files(stack: Machine, dataset: Any, f
     stack.polyshare("fetch", dataset["id"], "-o", str(out), expect=1)
     stack.polyshare("fetch", dataset["id"], "-o", str(out), "--force")
     assert (out / "train" / "a.csv").read_bytes() == b"x,y\n1,0\n"
-
-
-def test_client_works_without_posix(stack: Machine, folder: Path, tmp_path: Path) -> None:
-    """As on Windows."""
-    for number in range(200):  # they travel in a pack
-        (folder / f"{number}.txt").write_text(str(number))
-    prefix = (sys.executable, str(SUPPORT / "like_windows.py"))
-    user = Machine(stack.home, stack.layout.data, prefix=prefix)
-    user.environ["POLYSHARE_CONFIG"] = str(tmp_path / "profile.json")
-    saved = json.loads(stack.layout.profile.read_text())
-    (tmp_path / "trust.json").write_text(json.dumps(saved["ledger"]))
-    login = "--url", saved["url"], "--token", saved["token"], "--trust-root", str(tmp_path / "trust.json")
-    user.polyshare("login", *login)
-    user.polyshare("dataset", "add", str(folder), "--name", "portable")
-    user.polyshare("status", "local/portable", "--follow")
-    for name, paths in {"all": (), "some": ("large.bin", "7.txt")}.items():
-        user.polyshare("fetch", "local/portable", *paths, "-o", str(tmp_path / name))
-        user.polyshare("verify", str(tmp_path / name))
-        assert (tmp_path / name / "7.txt").read_text() == "7"
-        assert (tmp_path / name / "large.bin").read_bytes() == (folder / "large.bin").read_bytes()
-    with stack.client() as client, client.open("local/portable", "large.bin") as file:
-        assert file.read() == (folder / "large.bin").read_bytes()
 
 
 def test_verify_prints_the_asset_and_sets_the_exit_code(
