@@ -10,10 +10,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from unittest import mock
 
+import httpx
 import msgspec
 
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests
 from polyshare.sandbox import definitions
+from polyshare.transport.connections import Connections
 from tests.guarantees.devices import MAX_AGE, Device
 from tests.guarantees.registry import ALIAS, ALLOWED, FILES, SECRET_COLUMN, Registry, Translation, evaluate_once
 from tests.support.vouched_registry import vouched_registry
@@ -44,6 +46,8 @@ def play(seed):
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         stack.enter_context(mock.patch.object(logging.getLogger("polyshare"), "disabled", True))
         server, profile = stack.enter_context(vouched_registry(folder / "registry"))
+        transport = httpx.MockTransport(server.answer_without_socket)
+        stack.enter_context(mock.patch.object(Connections, "_pool", lambda connections, url: transport))
         stack.enter_context(mock.patch.object(time, "time", server.clock.now))
         stack.enter_context(mock.patch.object(definitions, "folder_digest", _folder_digest))
         stack.enter_context(mock.patch("tests.fakes.runner.evaluate", evaluate_once))
@@ -76,7 +80,7 @@ class History:
         return self.registry.facts
 
     def set_up(self, profile, folder, stack):
-        self._sources = [self._named("dataset", self.world.dataset({"a.csv": b"%d" % at}).id) for at in range(2)]
+        self._sources = [self._named("dataset", self._dataset(b"%d" % at)) for at in range(2)]
         if self.chance.random() < 0.6:
             self.world.imported(FILES[True], name="late", metadata={"framework": "onnx"})
             self.step("require")
@@ -103,7 +107,7 @@ class History:
         try:
             if self.facts.holder:
                 self.remove_alias()
-            self._sources = [self._named("dataset", self.world.dataset({"a.csv": b"new"}).id)]
+            self._sources = [self._named("dataset", self._dataset(b"new"))]
             self.release()
         except _REFUSALS as refusal:
             self._expect(False, f"4: there is no way forward: {refusal}")
@@ -112,7 +116,8 @@ class History:
         for device in self.devices:
             device.set_network("up")
             device.has_token = True
-            self._accept(device)
+            if device in self._behind:
+                self._accept(device)
             self._poll(device)
             self._expect(device.using == self.registry.served(), f"4: {device.name} is stuck: {device.failures}")
 
@@ -267,8 +272,7 @@ class History:
     # --- invariants ---
 
     def _check(self):
-        served = self.registry.served()
-        if served and self.facts.is_guarded:
+        if self.facts.is_guarded and (served := self.registry.served()):
             has_met = self.facts.translations[served].is_good and served in self.facts.evaluations.values()
             self._expect(has_met, f"1: the alias serves {self._names[served]}, which has not met the requirement")
         for device in self.devices:
@@ -317,6 +321,9 @@ class History:
             self._trace.append(f"BROKEN: {problem}")
 
     # --- steps of several actions ---
+
+    def _dataset(self, content):
+        return self.world.dataset({"a.csv": content}, inline=True).id
 
     def _translate(self, model, caller, *, is_good):
         body = {"model": model, "opset": 9 + len(self.facts.translations) % 17}

@@ -7,6 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from types import SimpleNamespace
+
+import httpx
 
 from polyshare.client import Client, Profile
 from polyshare.domain.assets import Caller
@@ -34,9 +37,7 @@ class WorldServer(HttpWorld):
 
             def do_GET(self) -> None:
                 body = self.rfile.read(int(self.headers.get("content-length") or 0))
-                with owner.lock:
-                    answer = owner._store_answer if self.path.startswith(_STORE) else owner._function_answer
-                    status, data = answer(self, body)
+                status, data = owner.answer(self, body)
                 self.send_response(status)
                 self.send_header("content-length", str(len(data)))
                 self.end_headers()
@@ -48,6 +49,17 @@ class WorldServer(HttpWorld):
         self.http.daemon_threads = True
         self.http.handle_error = lambda *arguments: None  # type: ignore[method-assign]  # clients hang up on purpose
         self.url = f"http://127.0.0.1:{self.http.server_port}"
+
+    def answer(self, request: BaseHTTPRequestHandler, body: bytes) -> tuple[int, bytes]:
+        with self.lock:
+            answer = self._store_answer if request.path.startswith(_STORE) else self._function_answer
+            return answer(request, body)
+
+    def answer_without_socket(self, request: httpx.Request) -> httpx.Response:
+        """For an `httpx.MockTransport`, in tests that send very many requests."""
+        received = SimpleNamespace(command=request.method, path=request.url.raw_path.decode(), headers=request.headers)
+        status, data = self.answer(received, request.content)
+        return httpx.Response(status, headers={"content-length": str(len(data))}, stream=httpx.ByteStream(data))
 
     def profile(self, caller: Caller = ALICE) -> Profile:
         return Profile(self.url + "/{function}", self.token(caller), "acme")
