@@ -40,14 +40,14 @@ class Outcome:
     problems: list[str] = field(default_factory=list)  # each starts with the number of its guarantee
 
 
-def play(seed):
+def play(seed, steps=None):
     outcome = Outcome(seed)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         stack.enter_context(mock.patch.object(logging.getLogger("polyshare"), "disabled", True))
         server, profile = stack.enter_context(vouched_registry(folder / "registry"))
         transport = httpx.MockTransport(server.answer_without_socket)
-        stack.enter_context(mock.patch.object(Connections, "_pool", lambda connections, url: transport))
+        stack.enter_context(mock.patch.object(Connections, "_pool", return_value=transport))
         stack.enter_context(mock.patch.object(time, "time", server.clock.now))
         stack.enter_context(mock.patch.object(definitions, "folder_digest", _folder_digest))
         stack.enter_context(mock.patch("tests.fakes.runner.evaluate", evaluate_once))
@@ -56,7 +56,7 @@ def play(seed):
         stack.enter_context(mock.patch("tests.fakes.runner.perform", registry.outputs))
         history = History(random.Random(seed), registry, outcome)
         history.set_up(profile, folder, stack)
-        for _ in range(history.chance.choice(LENGTHS)):
+        for _ in range(steps or history.chance.choice(LENGTHS)):
             history.step(*history.chance.choices(list(_WEIGHTS), list(_WEIGHTS.values())))
         history.recover()
     return outcome

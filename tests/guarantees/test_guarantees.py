@@ -6,7 +6,7 @@ from polyshare.client.endpoint import Endpoint
 from tests.guarantees.history import play
 from tests.support.seed import SEED
 
-HISTORIES = 8  # `make test-guarantees` plays 10,000
+HISTORIES = 20  # `make test-guarantees` plays 10,000
 
 
 @pytest.mark.slow
@@ -18,5 +18,5 @@ def test_random_history_keeps_the_guarantees(seed):
 @pytest.mark.slow
 def test_a_planted_fault_is_found(monkeypatch):
     monkeypatch.setattr(Endpoint, "anonymous", lambda endpoint: endpoint)  # so proofs need a valid token
-    problems = (problem for seed in range(40) for problem in play(seed).problems)
+    problems = (problem for seed in range(40) for problem in play(seed, steps=30).problems)
     assert next(problems, "").startswith("2: ")
