@@ -77,7 +77,7 @@ docs: .make/zensical .make/node  ## build the manual as a site with search in .m
 	.make/zensical/bin/zensical build --strict --clean
 	@echo "to read it: python3 -m http.server --bind 127.0.0.1 --directory .make/site 8001"
 
-bench: .make/bench  ## the speed goals, as ratios against named peers in the same run
+bench: setup-dev .make/bench  ## the speed goals, as ratios against named peers in the same run
 	.venv-bench/bin/python -m tests.bench $(BENCH)
 
 test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
@@ -93,7 +93,7 @@ test-terraform: .make/terraform/ready  ## the Terraform modules and examples: fo
 test-simulation: setup-dev  ## 10,000 seeded histories of the whole flow over faulty fakes
 	$(BIN)/python -m tests.simulation --histories 10000
 
-test-guarantees: setup-dev  ## 10,000 seeded histories of aliases, recalls and restores, with real followers: 3 hours on 2 cores
+test-guarantees: setup-dev  ## 10,000 seeded histories of aliases, recalls and restores, with real followers: 80 minutes on 2 cores
 	$(BIN)/python -m tests.guarantees --histories 10000
 
 test-faults: setup-dev  ## 100 rounds of kill -9 of real processes under load

@@ -16,7 +16,9 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
-from tests.support.paths import BIN
+from tests.support.paths import ROOT
+
+BIN = ROOT / ".venv" / "bin"  # also for the benchmarks, which have another Python environment
 
 NOBODY = 65534  # initdb refuses to run as root
 SETTINGS = {
