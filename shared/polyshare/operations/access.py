@@ -18,17 +18,8 @@ from polyshare.catalogue.tables import aliases, assets, audit, field_values, gra
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
-from polyshare.operations.evaluation_rule import (
-    GOVERNABLE_WITH_EVALUATIONS,
-    READABLE_EVALUATION,
-)
-from polyshare.operations.rule import (
-    READABLE,
-    caller_values,
-    is_valid,
-    models_of,
-    standing,
-)
+from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
+from polyshare.operations.rule import READABLE, caller_values, is_valid, models_of, standing
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
 

@@ -16,11 +16,7 @@ from polyshare.domain.bounds import ScoreBound, read_bounds
 from polyshare.domain.scores import merit
 from polyshare.errors import Conflict
 from polyshare.operations.access import find_where
-from polyshare.operations.evaluation_rule import (
-    READABLE_EVALUATION,
-    has_input,
-    requested_by,
-)
+from polyshare.operations.evaluation_rule import READABLE_EVALUATION, has_input, requested_by
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.requirements import guarding_names

@@ -11,11 +11,7 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.errors import NotFound
 from polyshare.operations.access import find, find_where
-from polyshare.operations.evaluation_rule import (
-    EVALUABLE,
-    has_input,
-    requested_by,
-)
+from polyshare.operations.evaluation_rule import EVALUABLE, has_input, requested_by
 
 GRANTED = "share to evaluate"  # a change in the journal, and an action in the audit log
 # The parameters about columns. Others can quote a label, a cell or the name of a sheet.

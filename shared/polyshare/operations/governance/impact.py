@@ -11,10 +11,7 @@ from polyshare.catalogue.tables import aliases, assets, audit, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, alias_reference
 from polyshare.operations.access import find_to_govern, readable_among
-from polyshare.operations.evaluation_rule import (
-    GOVERNABLE_WITH_EVALUATIONS,
-    READABLE_EVALUATION,
-)
+from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
 from polyshare.operations.evaluations.pins import served_translation
 from polyshare.operations.rule import READABLE, caller_values, models_of, standing
 

@@ -19,9 +19,7 @@ from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
 from polyshare.operations.access import note
 from polyshare.operations.documents import lasting_fields
-from polyshare.operations.evaluation_rule import (
-    GOVERNABLE_WITH_EVALUATIONS,
-)
+from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS
 from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance import attestations
 from polyshare.operations.governance.erasure import finish_erasing

@@ -22,12 +22,7 @@ from polyshare.domain.assets import Caller, Kind, State
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.operations.access import find
-from polyshare.operations.rule import (
-    ACKNOWLEDGED,
-    READABLE,
-    caller_values,
-    standing,
-)
+from polyshare.operations.rule import ACKNOWLEDGED, READABLE, caller_values, standing
 
 _MAX_DEPTH = 64
 _MAX_RELATIVES = 1000

@@ -23,11 +23,7 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.errors import Invalid
 from polyshare.operations.reading.listing_query import Search, select_page
 from polyshare.operations.reading.overview import View
-from polyshare.operations.rule import (
-    READABLE,
-    caller_values,
-    standing,
-)
+from polyshare.operations.rule import READABLE, caller_values, standing
 
 MAX_PAGE = 100
 KINDS = [kind.label for kind in Kind if kind != Kind.EVALUATION]  # evaluations have lists of their own

@@ -15,13 +15,7 @@ from polyshare.catalogue.tables import assets, field_values
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
 from polyshare.errors import Invalid
-from polyshare.operations.rule import (
-    NOT_ERASED,
-    READABLE,
-    its_model,
-    meets,
-    models,
-)
+from polyshare.operations.rule import NOT_ERASED, READABLE, its_model, meets, models
 
 Condition = sa.ColumnElement[bool]
 _METRIC = "metric_"

@@ -13,14 +13,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.api import (
-    MAX_INLINE_BYTES,
-    MAX_INLINE_FILES,
-    File,
-    Registered,
-    Registration,
-    Uploading,
-)
+from polyshare.api import MAX_INLINE_BYTES, MAX_INLINE_FILES, File, Registered, Registration, Uploading
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset

@@ -25,11 +25,7 @@ from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.operations.access import note, organisation_of
-from polyshare.operations.evaluation_rule import (
-    READABLE_EVALUATION,
-    has_input,
-    requested_by,
-)
+from polyshare.operations.evaluation_rule import READABLE_EVALUATION, has_input, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import chosen_translation, newest_translation

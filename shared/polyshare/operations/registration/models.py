@@ -7,11 +7,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import (
-    Registered,
-    RegisterModel,
-    Uploading,
-)
+from polyshare.api import Registered, RegisterModel, Uploading
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports

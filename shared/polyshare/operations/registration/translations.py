@@ -8,12 +8,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import (
-    Registered,
-    Registration,
-    Translate,
-    Uploading,
-)
+from polyshare.api import Registered, Registration, Translate, Uploading
 from polyshare.catalogue.assets import Asset, find_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
@@ -36,12 +31,7 @@ from polyshare.operations.access import organisation_of, partner_of, requester
 from polyshare.operations.evaluations.admission import REPLACEMENT, check_replacement
 from polyshare.operations.evaluations.pins import pin_before_change, unpin_unless_guarded
 from polyshare.operations.registration import job_limits
-from polyshare.operations.registration.declare import (
-    Declaration,
-    commitment_of,
-    declare,
-    usable_parent,
-)
+from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
 from polyshare.operations.registration.frameworks import detect_stored
 from polyshare.operations.registration.register import progress
