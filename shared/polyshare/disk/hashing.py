@@ -6,7 +6,7 @@ import hashlib
 import os
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import CancelledError, ThreadPoolExecutor
+from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
 from io import FileIO
@@ -96,7 +96,7 @@ def _hash_all(
         try:
             for task in _tasks(files):
                 if sum(size for _, size in task) >= len(task) * _SMALL:
-                    results.append(pool.submit(large, task).result)
+                    results.append(partial(_result_of, pool.submit(large, task)))
                 else:  # threads would mostly wait for each other
                     results.append(partial(small, task))
                 if len(results) > 2 * workers:
@@ -105,6 +105,13 @@ def _hash_all(
                 yield from results.popleft()()
         finally:
             ended = True
+
+
+def _result_of(task: Future[T]) -> T:
+    """Wait in short steps: Python handles a Ctrl-C that another thread received only when this thread runs."""
+    while not task.done():
+        wait([task], timeout=0.1)
+    return task.result()
 
 
 def _tasks(files: Iterable[_File]) -> Iterator[list[_File]]:

@@ -1,7 +1,7 @@
 import hashlib
-import os
 import shutil
 import signal
+import threading
 import time
 from pathlib import Path
 from typing import Any
@@ -153,7 +153,7 @@ def test_hashing_stops_soon_when_it_is_interrupted(tmp_path: Path) -> None:
     def count(size: int) -> None:
         counted.append(size)
         for number in once:
-            os.kill(os.getpid(), number)
+            signal.pthread_kill(threading.get_ident(), number)  # the system can choose any thread
         time.sleep(0.2)  # on a busy machine, the main thread may handle the signal late
 
     with pytest.raises(KeyboardInterrupt):
