@@ -25,10 +25,10 @@ def test_a_sorted_list(server, capsys):
 
 
 def test_a_deep_lineage_and_many_versions(server, capsys):
-    chain = [server.world.dataset(name="data", inline=True).id for _ in range(66)]
+    chain = [server.world.imported(name="tuned").id for _ in range(66)]
     with server.world.catalogue.transaction() as connection:
         for parent, child in pairwise(chain):
-            connection.execute(parents.insert().values(asset=child, position=0, parent=parent, role="dataset"))
+            connection.execute(parents.insert().values(asset=child, position=0, parent=parent, role="base"))
     assert is_cut(capsys, "lineage", chain[-1])
     assert not is_cut(capsys, "lineage", chain[-2])
     shown = page(server, f"/assets/{chain[-1]}", "tab=lineage")
