@@ -8,7 +8,7 @@ import stat
 import threading
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 
 from polyshare.disk.private_files import sync
@@ -52,7 +52,9 @@ class Disk:
                     # SeaweedFS only appends, so a write changes a file's size, even if not its time.
                     if stat.S_ISDIR(status.st_mode) or recent[path] != self._synced.get(path):
                         due.append(path)
-            list(self._threads.map(_sync_if_present, due))
+            syncs, _ = wait([self._threads.submit(_sync_if_present, path) for path in due])
+            for finished in syncs:
+                finished.result()  # raises its error
             self._flushed, self._synced = began - _COARSE, recent
 
     def _paths(self) -> Iterator[str]:

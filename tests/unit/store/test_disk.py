@@ -56,15 +56,23 @@ def test_a_store_in_another_pod_is_flushed_or_the_write_fails(tmp_path, monkeypa
         beside.shutdown()
 
 
-def test_files_are_synced_at_once_and_again_after_a_failure(tmp_path, monkeypatch):
+def test_files_are_synced_at_once(tmp_path, monkeypatch):
     for name in ("blobs_1.dat", "blobs_1.idx"):
         (tmp_path / name).write_bytes(b"1")
-    disk = Disk(str(tmp_path), "blobs")
-    monkeypatch.setattr(os, "fsync", lambda file: os.close(-1))
-    with pytest.raises(OSError, match="Bad file descriptor"):
-        disk.flush()
     both_files_and_their_folder = threading.Barrier(3, timeout=10)
     arrivals = []
     monkeypatch.setattr(os, "fsync", lambda file: arrivals.append(both_files_and_their_folder.wait()))
-    disk.flush()
+    Disk(str(tmp_path), "blobs").flush()
     assert len(arrivals) == 3
+
+
+def test_files_are_synced_again_after_a_failure(tmp_path, monkeypatch):
+    for name in ("blobs_1.dat", "blobs_1.idx"):
+        (tmp_path / name).write_bytes(b"1")
+    disk, synced = Disk(str(tmp_path), "blobs"), []
+    monkeypatch.setattr(os, "fsync", lambda file: os.close(-1))
+    with pytest.raises(OSError, match="Bad file descriptor"):
+        disk.flush()
+    monkeypatch.setattr(os, "fsync", synced.append)
+    disk.flush()
+    assert len(synced) == 3
