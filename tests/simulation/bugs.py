@@ -272,7 +272,7 @@ def shared_blobs_erased(cluster: Cluster) -> AbstractContextManager[None]:
 def known_hash_grants_access_to_bytes(cluster: Cluster) -> AbstractContextManager[None]:
     """Anyone who knows a hash can skip the upload, whoever owns the bytes."""
     cluster.wanted = ("_register_dataset",)
-    with method_of(reuse, "BY_READER", sa.true()):
+    with method_of(reuse, "READABLE", sa.true()):
         unchecked = reuse._query.__wrapped__()
     return method_of(reuse, "_query", lambda: unchecked)
 
