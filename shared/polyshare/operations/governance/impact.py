@@ -66,8 +66,12 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
 def _models_that_serve(connection: sa.Connection, asset: Asset, now: float) -> list[str]:
     """The id of a translation's model, if its followers get this translation."""
     model = models_of(connection, [asset]).get(asset.id)
-    served = served_translation(connection, model, now) if model else None
-    return [model.id] if model and served and served.id == asset.id else []
+    if model is None:
+        return []
+    served = served_translation(connection, model, now)
+    if served is None or served.id != asset.id:
+        return []
+    return [model.id]
 
 
 def family(asset: str) -> sa.ColumnElement[bool]:
