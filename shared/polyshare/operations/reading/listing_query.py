@@ -76,7 +76,10 @@ def _query(wanted: Search, given: frozenset[str], organisations: tuple[str, ...]
     conditions += wanted.view.conditions(conditions)
     if "before_id" in given:
         conditions.append(sa.tuple_(assets.c.created, assets.c.id) < _BEFORE)
-    conditions += [READABLE, NOT_ERASED | (assets.c.owner == CALLER) if wanted.with_own_erased else NOT_ERASED]
+    is_listed = NOT_ERASED
+    if wanted.with_own_erased:
+        is_listed = NOT_ERASED | (assets.c.owner == CALLER)
+    conditions += [READABLE, is_listed]
 
     ordered = sa.select(assets.c.id).order_by(*order).limit(written(wanted.view.start + wanted.count))
     ways = ways_to_read([sa.bindparam(name) for name in organisations])
