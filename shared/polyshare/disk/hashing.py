@@ -20,6 +20,7 @@ _READ = 1024 * 1024  # bytes per read: small enough to stay in the CPU cache for
 _SMALL = 64 * 1024  # bytes
 _File = tuple[Path | str, int]  # with its size
 OnBytes = Callable[[int], None]  # called with the number of bytes; negative when the transfer of a part restarts
+_SIGNAL_SECONDS = 0.1  # the longest delay of a Ctrl-C
 T = TypeVar("T")
 
 
@@ -110,7 +111,7 @@ def _hash_all(
 def _result_of(task: Future[T]) -> T:
     """Wait in short steps: Python handles a Ctrl-C that another thread received only when this thread runs."""
     while not task.done():
-        wait([task], timeout=0.1)
+        wait([task], timeout=_SIGNAL_SECONDS)
     return task.result()
 
 
