@@ -25,7 +25,10 @@ def one_of(column: sa.ColumnElement[Any], constants: Collection[str | int]) -> s
 
 
 def written(constant: str | int) -> sa.ColumnElement[Any]:
-    """A word or number as part of the SQL. Unlike a parameter, it counts in a plan that the database reuses."""
+    """A word or number as part of the SQL. Unlike a parameter, it counts in a plan that the database reuses.
+
+    Raises ValueError for a text that would need escaping. Users' texts are always parameters.
+    """
     if isinstance(constant, int):
         return sa.literal_column(f"{constant:d}", sa.Integer)
     if not constant.replace(" ", "_").isidentifier():
