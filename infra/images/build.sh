@@ -7,26 +7,32 @@
 #   build.sh ledger registry.example.org/polyshare/ledger:1
 #   build.sh serve registry.example.org/polyshare/serve:1
 #   build.sh uv:sklearn registry.example.org/polyshare/env-    # a prefix: the name and the environment's digest follow
+#   build.sh base registry.example.org/polyshare/base:1        # prints a value for BASE
 #
-# The same sources and the same BASE give the same digest. Variables:
-#   BASE        another base image, by digest (the Containerfile says what it must have)
+# The same sources and the same base give the same digest. Variables:
+#   BASE        the base image, by digest (the Containerfile says what it must have) [a new one, from Debian's newest packages]
+#   DEBIAN      the image of Debian 12 that downloads those packages [docker.io/library/debian:12-slim]
 #   ENGINE      podman, buildah or docker [the first one installed]; may include global options
 #   BUILD_ARGS  further options for the engine's build, PUSH_ARGS for its push
 set -euo pipefail
-image=${1:?which image: functions, page, ledger, serve or an environment such as uv:sklearn} name=${2:-}
+image=${1:?which image: functions, page, ledger, serve, base or an environment such as uv:sklearn} name=${2:-}
 cd "$(dirname "$0")/../.."
 export SOURCE_DATE_EPOCH=0 PATH=$PWD/.venv/bin:$PATH
-[[ $image =~ ^(functions|page|ledger|serve|uv:.+)$ ]] || { echo "the images are functions, page, ledger, serve and uv:<name>" >&2; exit 64; }
+[[ $image =~ ^(functions|page|ledger|serve|base|uv:.+)$ ]] || { echo "the images are functions, page, ledger, serve, base and uv:<name>" >&2; exit 64; }
 [ -x .venv/bin/uv ] || { echo "run make setup first" >&2; exit 1; }
 engine=${ENGINE:-$(basename "$(command -v podman || command -v buildah || command -v docker)")}
 [ -n "$engine" ] || { echo "install podman, buildah or docker" >&2; exit 1; }
 
 context=.make/images/${image/:/-} lock=requirements/$image.txt target=functions
-rm -rf "$context" && mkdir -p "$context/app" "$context/bin" "$context/programs" "$context/share"
-ln -s /usr/bin/python3 "$context/bin/python"
-if [[ $image == uv:* ]]; then
-  target=environment lock=$context/programs/requirements.txt
-  digest=$(python - "${image#uv:}" "$context/programs" <<'END'
+rm -rf "$context" && mkdir -p "$context"
+cp infra/images/debian-root.sh "$context"
+
+lay_out() {  # fills the context with the packages and programs of the image
+  mkdir "$context/app" "$context/bin" "$context/programs" "$context/share"
+  ln -s /usr/bin/python3 "$context/bin/python"
+  if [[ $image == uv:* ]]; then
+    target=environment lock=$context/programs/requirements.txt
+    digest=$(python - "${image#uv:}" "$context/programs" <<'END'
 import sys
 from pathlib import Path
 from polyshare.sandbox.definitions import folder_digest
@@ -35,39 +41,43 @@ from polyshare.sandbox.environment import copy_files
 copy_files(sys.argv[1], Path(sys.argv[2]))
 print(folder_digest(Path(sys.argv[2])).hex()[:32])
 END
-  )
-  name=${name:+$name${image#uv:}:$digest}
-fi
-# Install for the image's platform, not this machine's: only wheels, checked by hash.
-uv pip install -q --target "$context/app" --python-version 3.11 --python-platform "$(uname -m)-manylinux_2_36" \
-  --no-deps --only-binary :all: --require-hashes --no-compile --link-mode hardlink -r "$lock"
-if [ $target = functions ]; then
-  uv build -q --wheel --no-build-isolation --python .venv/bin/python --out-dir "$context"
-  python -m zipfile -e "$context"/polyshare-*.whl "$context/app"
-  rm -rf "$context"/polyshare-*.whl "$context/app/bin"
-  # Remove files that are not needed at run time.
-  find "$context/app" -type d \( -name tests -o -name test -o -name SelfTest \) -prune -exec rm -rf {} +
-  find "$context/app" \( -name '*.pyi' -o -name '*.c' -o -name '*.h' -o -name '*.pyx' -o -name '*.pxd' \) -delete
-  rm -rf "$context/app/kubernetes/aio"  # the asynchronous client, as large as the one in use
-  rm -rf "$context"/app/pyarrow/*flight*  # Arrow's network protocol
-  # Remove botocore's data for unused AWS services, which saves 27 MB.
-  [ "$image" = serve ] || find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
-fi
-[[ $image != functions && $image != page ]] || python -m polyshare.page.runtime "$context" >/dev/null
-# Remove files that differ between machines.
-find "$context/app" \( -name direct_url.json -o -name uv_cache.json -o -name REQUESTED -o -name INSTALLER -o -name '.lock' \) -delete
-find "$context/app" -type d -name __pycache__ -prune -exec rm -rf {} +
-find "$context/app" "$context/share" -exec chmod u=rwX,go=rX {} +
+    )
+    name=${name:+$name${image#uv:}:$digest}
+  fi
+  architecture=$(uname -m | sed s/arm64/aarch64/)  # macOS has its own name
+  # Install for the image's platform, not this machine's: only wheels, checked by hash.
+  uv pip install -q --target "$context/app" --python-version 3.11 --python-platform "$architecture-manylinux_2_36" \
+    --no-deps --only-binary :all: --require-hashes --no-compile --link-mode hardlink -r "$lock"
+  if [ $target = functions ]; then
+    uv build -q --wheel --no-build-isolation --python .venv/bin/python --out-dir "$context"
+    python -m zipfile -e "$context"/polyshare-*.whl "$context/app"
+    rm -rf "$context"/polyshare-*.whl "$context/app/bin"
+    # Remove files that are not needed at run time.
+    find "$context/app" -type d \( -name tests -o -name test -o -name SelfTest \) -prune -exec rm -rf {} +
+    find "$context/app" \( -name '*.pyi' -o -name '*.c' -o -name '*.h' -o -name '*.pyx' -o -name '*.pxd' \) -delete
+    rm -rf "$context/app/kubernetes/aio"  # the asynchronous client, as large as the one in use
+    rm -rf "$context"/app/pyarrow/*flight*  # Arrow's network protocol
+    # Remove botocore's data for unused AWS services, which saves 27 MB.
+    [ "$image" = serve ] || find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
+  fi
+  [[ $image != functions && $image != page ]] || python -m polyshare.page.runtime "$context" >/dev/null
+  # Remove files that differ between machines.
+  find "$context/app" \( -name direct_url.json -o -name uv_cache.json -o -name REQUESTED -o -name INSTALLER -o -name '.lock' \) -delete
+  find "$context/app" -type d -name __pycache__ -prune -exec rm -rf {} +
+  find "$context/app" "$context/share" -exec chmod u=rwX,go=rX {} +
+}
 
 recipe() {  # recipe TARGET
-  arguments=(-f infra/images/Containerfile --target "$1" ${BASE:+--build-arg "BASE=$BASE"} ${BUILD_ARGS:-})
+  arguments=(-f infra/images/Containerfile --target "$1" ${BASE:+--build-arg "BASE=$BASE"} ${DEBIAN:+--build-arg "DEBIAN=$DEBIAN"}
+    ${BUILD_ARGS:-})
 }
 
 build() {  # build TARGET CONTEXT [OPTION…]: with podman or buildah; prints the image's ID
   local command=bud
   [[ $engine != *podman* ]] || command=build
   recipe "$1"
-  $engine "$command" -q --timestamp "$SOURCE_DATE_EPOCH" "${arguments[@]}" "${@:3}" "$2" | tail -n 1
+  # podman's cache of layers would keep Debian's old packages, and fill the disk.
+  $engine "$command" -q --layers=false --timestamp "$SOURCE_DATE_EPOCH" "${arguments[@]}" "${@:3}" "$2" | tail -n 1
 }
 
 # An engine holds three copies of all that one build adds, which would be 15 GB for PyTorch. Images with the same
@@ -86,6 +96,18 @@ add_layer() {  # add_layer PATTERN…: moves these paths from app/ into a new la
   rm -rf "$context/layer"
 }
 
+add_layers() {  # makes BASE the image that the last build starts from
+  if [ -z "${BASE:-}" ]; then
+    build base "$context" -t polyshare-base:built >/dev/null
+    BASE=localhost/polyshare-base:built  # an image records the name of its base, so the name affects the digest
+  fi
+  add_layer nvidia/cu13/lib/lib{cublas,cufft,curand,cusparse,nvJitLink,nvrtc}'*'
+  add_layer nvidia/{cudnn,cusparselt,nccl,nvshmem}
+  add_layer torch
+  add_layer triton
+}
+
+if [ "$image" = base ]; then target=base; else lay_out; fi
 if [[ $engine == *docker* ]]; then  # BuildKit pushes the image itself, or writes an archive
   output=type=oci,dest=$context/image.tar,rewrite-timestamp=true
   [ -z "$name" ] || output=type=image,name=$name,push=true,rewrite-timestamp=true
@@ -93,10 +115,7 @@ if [[ $engine == *docker* ]]; then  # BuildKit pushes the image itself, or write
   $engine buildx build --no-cache --provenance=false "${arguments[@]}" --metadata-file "$context/metadata" -o "$output" "$context" >&2
   digest=$(python -c 'import json,sys; print(json.load(open(sys.argv[1]))["containerimage.digest"])' "$context/metadata")
 else
-  add_layer nvidia/cu13/lib/lib{cublas,cufft,curand,cusparse,nvJitLink,nvrtc}'*'
-  add_layer nvidia/{cudnn,cusparselt,nccl,nvshmem}
-  add_layer torch
-  add_layer triton
+  [ "$image" = base ] || add_layers
   tag=polyshare-${image/:/-}:built to=${name:+docker://$name}
   build "$target" "$context" -t "$tag" >/dev/null
   $engine push -q ${PUSH_ARGS:-} --digestfile "$context/digest" "$tag" "${to:-oci:$context/oci}"
