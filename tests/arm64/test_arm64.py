@@ -37,15 +37,18 @@ def emulated():
     system, site = ROOT / ".make/arm64/system", ROOT / ".make/arm64/site"
     if not (system / "proc/cpuinfo").exists():
         shutil.rmtree(system, ignore_errors=True)
-        system.parent.mkdir(parents=True, exist_ok=True)
-        extract = ["mmdebstrap", "--arch=arm64", "--variant=extract", "--include=python3,libstdc++6", "bookworm"]
-        subprocess.run([*extract, system], check=True)
+        system.mkdir(parents=True)
+        # For an ordinary user, mmdebstrap would give a folder to a subordinate user ID. An archive has no such problem.
+        extract = ["mmdebstrap", "--arch=arm64", "--variant=extract", "--include=python3,libstdc++6", "bookworm", "-"]
+        archive = subprocess.run(extract, stdout=subprocess.PIPE, check=True).stdout
+        subprocess.run(["tar", "--extract", "--exclude=./dev", "--directory", system], input=archive, check=True)
         (system / "proc").mkdir(exist_ok=True)
         (system / "proc/cpuinfo").write_text(CPUINFO)
     platform = ["--python-version", "3.11", "--python-platform", "aarch64-manylinux_2_36", "--only-binary", ":all:"]
     install = [BIN / "uv", "pip", "sync", "-q", "--target", site, *platform, "--require-hashes"]
     subprocess.run([*install, ROOT / "requirements/serve.txt"], check=True)
-    command = ["qemu-aarch64-static", "-cpu", "cortex-a72", "-L", system, system / "usr/bin/python3.11"]
+    emulator = shutil.which("qemu-aarch64-static")  # it runs without our PATH
+    command = [emulator, "-cpu", "cortex-a72", "-L", system, system / "usr/bin/python3.11"]
     return command, {"PYTHONHOME": str(system / "usr"), "PYTHONPATH": f"{site}:{ROOT / 'shared'}"}
 
 
