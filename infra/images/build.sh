@@ -77,7 +77,9 @@ build() {  # build TARGET CONTEXT [OPTION…]: with podman or buildah; prints th
   [[ $engine != *podman* ]] || command=build
   recipe "$1"
   # podman's cache of layers would keep Debian's old packages, and fill the disk.
-  $engine "$command" -q --layers=false --timestamp "$SOURCE_DATE_EPOCH" "${arguments[@]}" "${@:3}" "$2" | tail -n 1
+  arguments+=(--layers=false)
+  # Newer engines, such as podman 5.8, refuse --timestamp together with the variable. Older ones ignore the variable.
+  env -u SOURCE_DATE_EPOCH $engine "$command" -q --timestamp "$SOURCE_DATE_EPOCH" "${arguments[@]}" "${@:3}" "$2" | tail -n 1
 }
 
 # An engine holds three copies of all that one build adds, which would be 15 GB for PyTorch. Images with the same
