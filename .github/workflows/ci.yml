@@ -24,7 +24,7 @@ jobs:
           - test-slow TESTS=tests/e2e
           - test-slow TESTS="--deselect tests/translation --deselect tests/releases --deselect tests/e2e"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # tests/releases runs earlier releases
       - uses: ./.github/actions/runner
@@ -40,8 +40,8 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
       - run: python -m pip install --require-hashes -r requirements/portable.txt

@@ -34,7 +34,7 @@ jobs:
           - test-faults
           - test-tables
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # tests/releases runs earlier releases
       - uses: ./.github/actions/runner

@@ -3,7 +3,7 @@ description: Python, disk space and user namespaces for the tests.
 runs:
   using: composite
   steps:
-    - uses: actions/setup-python@v5
+    - uses: actions/setup-python@v7
       with:
         python-version: "3.11"
     - name: Free disk space for the frameworks
