@@ -109,6 +109,13 @@ echo fine > /tmp/x && echo fine > $HOME/x && echo scratch
     assert "scratch" in log
 
 
+def test_shared_memory_is_writable_and_half_of_the_memory(tmp_path: Path) -> None:
+    finished, log = run(tmp_path, "echo x > /dev/shm/x && $b stat -f -c '%b %S' /dev/shm")
+    assert finished.status == "done", log
+    blocks, block_bytes = map(int, log.split())
+    assert blocks * block_bytes == LIMITS.memory_bytes // 2
+
+
 @pytest.mark.parametrize(
     ("script", "status"),
     [

@@ -222,12 +222,8 @@ class Container:
         arguments += ["--workdir", HOME]
         for key, value in {**run.environ, "HOME": HOME}.items():
             arguments += ["--env", f"{key}={value}"]
-        arguments += [
-            "--shm-size",
-            str(limits.memory_bytes // 2),
-            "--ulimit",
-            f"fsize={limits.disk_bytes}:{limits.disk_bytes}",
-        ]
+        arguments += _shared_memory(self.engine, limits.memory_bytes // 2)
+        arguments += ["--ulimit", f"fsize={limits.disk_bytes}:{limits.disk_bytes}"]
         image = run.environment.image
         devices = gpus.for_image(run.devices) if image else map(str, run.devices)
         for device in devices:
@@ -239,6 +235,13 @@ class Container:
         if image is None and program == "python":
             program = run.environment.python
         return [*arguments, image or _empty_image(self.engine), program, *rest]
+
+
+def _shared_memory(engine: Engine, size: int) -> list[str]:
+    """The options for a writable /dev/shm of `size` bytes, which multiprocessing needs."""
+    if engine[0] == "podman":  # with --read-only-tmpfs=false, podman 5 makes its own /dev/shm read-only
+        return ["--tmpfs", f"/dev/shm:rw,nosuid,nodev,noexec,mode=1777,size={size}"]  # noqa: S108
+    return ["--shm-size", str(size)]
 
 
 def _accounts(folder: Path, uid: int) -> Iterator[Mount]:
