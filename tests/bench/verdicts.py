@@ -1,6 +1,7 @@
-"""Judges a figure by its goal, and by the figure in recorded.json.
+"""Judges a figure by its goal, and a ratio also by the one in recorded.json.
 
-A goal limits the ratio of our figure to the peer's, or our own figure if it is written `ours <= …`.
+A goal limits the ratio of our figure to the peer's, or our own figure if it is written `ours <= …`. Such a figure
+depends on the machine, so it is not compared with an earlier one.
 """
 
 import json
@@ -9,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 RECORDED = Path(__file__).with_name("recorded.json")  # by benchmark and row: the `figure`, and the `cause` of a miss
-NOISE = 1.3  # the factor by which a figure may be worse than the recorded one
+NOISE = 1.3  # the factor by which a ratio may be worse than the recorded one
 _COMPARE = {"<=": operator.le, "<": operator.lt, ">=": operator.ge}
 
 
@@ -22,6 +23,7 @@ class _Goal(NamedTuple):
     figure: float
     is_met: bool
     more_is_better: bool
+    is_ratio: bool
 
 
 def verdict(row, recorded):
@@ -29,14 +31,14 @@ def verdict(row, recorded):
     goal = _goal_of(row)
     if goal is None:
         return Verdict("")
-    before = recorded.get("figure")
+    before = recorded.get("figure") if goal.is_ratio else None
     if before is not None and _is_worse(goal, before):
         return Verdict(f"WORSE than the recorded {before}", fails=True)
     if goal.is_met:
         return Verdict("met")
     if "cause" in recorded:
         return Verdict(f"open: {recorded['cause']}")
-    if before is not None and _goal_of(row | {"ours": before, "ratio": before}).is_met:
+    if before is not None and _goal_of(row | {"ratio": before}).is_met:
         return Verdict(f"missed, but within the noise of the recorded {before}")
     return Verdict("MISSED without a recorded cause", fails=True)
 
@@ -63,8 +65,10 @@ def _goal_of(row):
     *subject, comparison, limit = ["", *row["goal"].split()]
     if comparison not in _COMPARE:
         return None
-    figure = row["ours"] if "ours" in subject else row["ratio"]
-    return _Goal(figure, _COMPARE[comparison](figure, float(limit)), more_is_better=comparison == ">=")
+    is_ratio = "ours" not in subject
+    figure = row["ratio" if is_ratio else "ours"]
+    is_met = _COMPARE[comparison](figure, float(limit))
+    return _Goal(figure, is_met, more_is_better=comparison == ">=", is_ratio=is_ratio)
 
 
 def _is_worse(goal, before):

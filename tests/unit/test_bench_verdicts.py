@@ -1,4 +1,4 @@
-"""`make bench` fails for a figure that got worse, and reports an open goal with its cause."""
+"""`make bench` fails for a ratio that got worse, and reports an open goal with its cause."""
 
 import pytest
 
@@ -22,6 +22,8 @@ OPEN = {"figure": 2.0, "cause": "it syncs twice"}
         (1.5, ">= 5", OPEN, "WORSE than the recorded 2.0", True),
         (4.0, ">= 5", OPEN, "open: it syncs twice", False),
         (0, "ours <= 0", {"figure": 0}, "met", False),
+        (0.07, "ours <= 0.3", {"figure": 0.03}, "met", False),
+        (0.4, "ours <= 0.3", {"figure": 0.29}, "MISSED without a recorded cause", True),
         (9.0, "reported", {}, "", False),
     ],
 )
