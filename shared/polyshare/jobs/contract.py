@@ -186,6 +186,7 @@ def environ(
         "TF_ENABLE_ONEDNN_OPTS": "0",
         "TF_DETERMINISTIC_OPS": "1",
         "CUBLAS_WORKSPACE_CONFIG": ":4096:8",
+        "TORCH_DISABLE_NATIVE_JIT": "1",  # or PyTorch sends some operations to Triton, which needs a C compiler
         **NO_TELEMETRY,
         "SM_MODEL_DIR": MODEL,
         "SM_INPUT_DIR": f"{ROOT}/input",

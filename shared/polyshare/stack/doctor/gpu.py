@@ -30,6 +30,11 @@ for step in range(100):
         for weight, slope in zip(model.parameters(), torch.autograd.grad(loss, list(model.parameters()))):
             weight -= 0.1 * slope
 assert loss.item() < 1e-3, f"the model did not learn: its loss is {loss.item()}"
+outer = torch.bmm(torch.ones(4, 32, 1, device=device), torch.ones(4, 1, 32, device=device))  # PyTorch may compile this
+assert outer.sum().item() == 4096, "an outer product is wrong"
+value = 1 + 2**-12  # TF32 rounds it to 1
+product = torch.full((256, 256), value, device=device) @ torch.ones(256, 256, device=device)
+assert product.min().item() == 256 * value, "matrices are multiplied in TF32, not in float32"
 print(f"PyTorch {torch.__version__} on {torch.cuda.get_device_name() if x.is_cuda else 'the CPU'}")
 """
 _MODEL = """
