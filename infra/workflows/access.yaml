@@ -31,6 +31,7 @@ metadata: {name: polyshare-runner}
 rules:
 - {apiGroups: [argoproj.io], resources: [workflows], verbs: [create, get, list, deletecollection]}
 - {apiGroups: [""], resources: [secrets], verbs: [create, patch, deletecollection]}
+- {apiGroups: [""], resources: [pods], verbs: [list, delete]}  # those of a lost node
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -18,7 +18,9 @@ spec:
   activeDeadlineSeconds: 1209600                          # runners set less
   ttlStrategy: {secondsAfterSuccess: 600, secondsAfterFailure: 86400}
   podGC: {strategy: OnWorkflowSuccess, deleteDelayDuration: 60s}
-  podMetadata: {labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}}
+  podMetadata:
+    labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}
+    annotations: {karpenter.sh/do-not-disrupt: "true", cluster-autoscaler.kubernetes.io/safe-to-evict: "false"}
   securityContext:
     {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
   podSpecPatch: |

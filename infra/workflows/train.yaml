@@ -1,6 +1,7 @@
 # A training: place → fetch → run, with follow beside it → publish. Argo's own pods must reach the API server, so the run is a
 # plain Job, which fetch describes (jobs/argo/pod.py). follow reports its progress and enforces its time limit.
 # publish also runs after the cluster has ended the run: it then uploads the checkpoints for the next attempt.
+# The steps after fetch can use any node, because the nodes that the run may use can be lost or drained.
 apiVersion: argoproj.io/v1alpha1
 kind: WorkflowTemplate
 metadata: {name: polyshare-train}
@@ -13,7 +14,7 @@ spec:
     - {name: images, value: ""}                           # prefix of the images built from uv: environments
     - {name: gpu-resource, value: nvidia.com/gpu}
     - {name: runtime-class, value: ""}                    # of runs with GPUs, such as nvidia on k3s
-    - {name: node-selector, value: "{}"}                  # JSON, for all pods of a job: they share a volume
+    - {name: node-selector, value: "{}"}                  # JSON, for the run and the steps that prepare its volume
     - {name: tolerations, value: "[]"}                    # JSON
     - {name: patience, value: "1800"}                     # seconds that a run may wait for a node or its image
     - {name: queue, value: ""}                            # Kueue's LocalQueue for trainings; {organisation} is replaced
@@ -24,11 +25,13 @@ spec:
   volumeClaimGC: {strategy: OnWorkflowCompletion}
   ttlStrategy: {secondsAfterSuccess: 600, secondsAfterFailure: 86400}
   podGC: {strategy: OnWorkflowSuccess, deleteDelayDuration: 60s}
-  podMetadata: {labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}}
+  podMetadata:
+    labels: {polyshare.job: "{{workflow.labels.polyshare.job}}", polyshare.attempt: "{{workflow.labels.polyshare.attempt}}"}
+    annotations: {karpenter.sh/do-not-disrupt: "true", cluster-autoscaler.kubernetes.io/safe-to-evict: "false"}
   securityContext:
     {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
   podSpecPatch: |
-    {"nodeSelector": {{workflow.parameters.node-selector}}, "tolerations": {{workflow.parameters.tolerations}}, "enableServiceLinks": false}
+    {"tolerations": {{workflow.parameters.tolerations}}, "enableServiceLinks": false}
   volumes:
   - {name: job, secret: {secretName: "{{workflow.name}}", defaultMode: 0440}}
   - {name: tmp, emptyDir: {sizeLimit: 256Mi}}
@@ -55,6 +58,8 @@ spec:
       failureCondition: status.failed > 0
       manifest: "{{inputs.parameters.job}}"
   - name: fetch
+    podSpecPatch: &selected |
+      {"nodeSelector": {{workflow.parameters.node-selector}}}
     retryStrategy: &again
       {limit: "5", retryPolicy: Always, expression: "lastRetry.exitCode != '3'", backoff: {duration: 5s, factor: "2"}}
     container: &step
@@ -88,7 +93,7 @@ spec:
       - {name: limits, valueFrom: {path: /tmp/limits.json}}
   - name: follow
     inputs: {parameters: [{name: limits}]}
-    retryStrategy: *again
+    retryStrategy: {<<: *again, limit: "100", backoff: {duration: 10s}}  # a long training outlives many nodes
     container:
       <<: *step
       args: [follow, --limits, "{{inputs.parameters.limits}}"]
@@ -97,6 +102,7 @@ spec:
       - {name: tmp, mountPath: /tmp}
     outputs: {parameters: [{name: outcome, valueFrom: {path: /tmp/outcome.json}}]}
   - name: place
+    podSpecPatch: *selected
     retryStrategy: *again
     container: {<<: *step, args: [place], volumeMounts: *unbound}
   - name: publish

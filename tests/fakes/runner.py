@@ -52,6 +52,11 @@ class FakeRunner:
         self._now = now
         self.queue: dict[tuple[str, int], Job] = {} if queue is None else queue
         self._running: tuple[str, int] | None = None
+        self.volume_problem = ""
+
+    def start(self, job: Job) -> None:
+        """Count a job as running, while a test plays its steps."""
+        self._running = job.id, job.attempt
 
     def submit(self, job: Job) -> None:
         self.queue.setdefault((job.id, job.attempt), job)
@@ -66,6 +71,9 @@ class FakeRunner:
             return None
         newest = max(keys, key=lambda key: key[1])
         return RunnerState(RunState.RUNNING if newest == self._running else RunState.QUEUED)
+
+    def rescue(self, job_id: str) -> str:
+        return self.volume_problem
 
     def run_next(self) -> bool:
         """Run the first job in the queue. Returns False if the queue is empty."""

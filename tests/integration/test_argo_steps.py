@@ -374,7 +374,9 @@ def test_a_run_that_no_node_could_ever_take_fails_soon_unless_the_cluster_grows(
     monkeypatch.setattr(following, "_GROWTH", 0.0)
     too_large = f"{NO_ROOM} preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
     full = f"{NO_ROOM} preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod."
-    for message, grows, fails in ((too_large, False, True), (too_large, True, False), (full, False, False)):
+    drained = too_large.replace("Insufficient nvidia.com/gpu", "node(s) were unschedulable")
+    cases = (too_large, False, True), (too_large, True, False), (full, False, False), (drained, False, False)
+    for message, grows, fails in cases:
         run(kube, {"phase": "Pending", **condition("PodScheduled", "False", message)})
         if grows:
             about = {"involvedObject": {"kind": "Pod", "name": "w-1-run-x"}, "reason": "TriggeredScaleUp"}
@@ -384,6 +386,34 @@ def test_a_run_that_no_node_could_ever_take_fails_soon_unless_the_cluster_grows(
         assert watch(kube, tmp_path, patience=60).finished.status == ("failed" if fails else "done")
         timer.join()
         kube.objects.clear()
+
+
+def test_a_later_attempt_waits_for_the_node_that_it_fitted(kube, platform, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(following, "_GROWTH", 0.0)
+    lost = f"{NO_ROOM} preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
+    run(kube, {"phase": "Pending", **condition("PodScheduled", "False", lost)}, name="w-1-run-room")
+    timer = threading.Timer(1.5, lambda: kube.objects["pods", "w-1-run-room-x"].update(spec={"nodeName": "back"}))
+    timer.start()
+    job = replace(job_of(platform), attempt=2)
+    platform.jobs[job.id]["attempt"] = 2
+    assert Workflow(kube, job, tmp_path, patience=60).step().place()
+    timer.join()
+
+
+def test_autoscalers_leave_the_nodes_of_runs_and_steps_alone(kube, platform, tmp_path) -> None:
+    workflow = Workflow(kube, job_of(platform), tmp_path)
+    workflow.step().fetch()
+    annotations = workflow.manifest()["spec"]["template"]["metadata"]["annotations"]
+    assert annotations["karpenter.sh/do-not-disrupt"] == "true"
+    for action in ("train", "translate", "ingest"):
+        template = yaml.safe_load((ROOT / f"infra/workflows/{action}.yaml").read_text())
+        assert template["spec"]["podMetadata"]["annotations"] == annotations
+
+
+def test_pytorch_needs_no_compiler_in_a_run(kube, platform, tmp_path) -> None:
+    workflow = Workflow(kube, job_of(platform, limits={"gpus": 1}), tmp_path)
+    workflow.step().fetch()
+    assert workflow.environ_of_run()["TORCH_DISABLE_NATIVE_JIT"] == "1"
 
 
 def test_a_training_waits_for_its_turn_in_the_clusters_queue(kube: Kube, platform: Platform, tmp_path: Path) -> None:

@@ -194,3 +194,34 @@ def test_an_id_that_could_be_a_path_is_rejected(kube: Kube, tmp_path: Path, name
     for act in actions:
         with pytest.raises(Invalid, match="invalid job id"):
             act()
+
+
+def pod(kube, name, *, deleted_ago=None, problem=None, volumes=(), step=True):
+    labels = {"polyshare.job": "a"} | ({"workflows.argoproj.io/workflow": "a-1"} if step else {})
+    metadata = {"name": name, "labels": labels}
+    if deleted_ago is not None:
+        metadata["deletionTimestamp"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - deleted_ago))
+    conditions = [{"type": "PodScheduled", "status": "False", "message": problem}] if problem else []
+    kube.create("pods", {"metadata": metadata, "spec": {"volumes": volumes}, "status": {"conditions": conditions}})
+
+
+def test_a_rescue_removes_only_the_pods_that_outlived_their_grace(kube, tmp_path):
+    pod(kube, "lost", deleted_ago=60)
+    pod(kube, "ending", deleted_ago=-20)
+    pod(kube, "running")
+    assert ArgoRunner(kube.api(tmp_path)).rescue("a") == ""
+    assert [found["metadata"]["name"] for found in kube.of("pods")] == ["ending", "running"]
+
+
+def test_a_rescue_reports_only_a_step_that_cannot_reach_the_volume(kube, tmp_path):
+    runner, claim = ArgoRunner(kube.api(tmp_path)), [{"persistentVolumeClaim": {"claimName": "work"}}]
+    pod(kube, "follow", problem="full")
+    pod(kube, "run", problem="no GPU", volumes=claim, step=False)
+    assert runner.rescue("a") == ""
+    pod(kube, "publish", problem="cordoned", volumes=claim)
+    assert runner.rescue("a") == "cordoned"
+
+
+def test_a_rescue_without_the_right_names_the_fix(kube, tmp_path, caplog):
+    assert ArgoRunner(kube.api(tmp_path, token="earlier")).rescue("a") == ""
+    assert "infra/workflows" in caplog.text

@@ -293,3 +293,6 @@ class FaultyRunner:
 
     def state(self, job_id: str) -> RunnerState | None:
         return self._faults.call("state", lambda: self._runner.state(job_id))
+
+    def rescue(self, job_id: str) -> str:
+        return self._faults.call("rescue", lambda: self._runner.rescue(job_id))

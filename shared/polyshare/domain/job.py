@@ -54,3 +54,7 @@ class Runner(Protocol):
     def state(self, job_id: str) -> RunnerState | None:
         """The state of the newest attempt, or None for an unknown job."""
         ...
+
+    def rescue(self, job_id: str) -> str:
+        """Free a silent job from a lost machine. Returns why no other machine can reach its files, or else ""."""
+        ...

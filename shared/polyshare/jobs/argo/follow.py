@@ -7,14 +7,13 @@ import re
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 from polyshare.domain.progress_bars import collapse
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object
+from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object, condition_of, unix_time
 from polyshare.jobs.argo.pod import OFFLINE, RUN
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log, never
@@ -29,6 +28,7 @@ _IMAGE_PROBLEMS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "I
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 # The scheduler's words when no node could take the pod, even if nothing else ran there.
 _TOO_LARGE = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
+_CORDONED = "were unschedulable"  # its words for nodes that may be back soon
 _GROWTH = 60.0  # seconds within which an autoscaler says that it adds a node
 _GROWS = ("TriggeredScaleUp", "Nominated")  # its events: of the Cluster Autoscaler, and of Karpenter
 
@@ -78,6 +78,7 @@ def follow(
     on_log: Callable[[str], None] = ignore_log,
     on_stage: Callable[[str], None] = ignore_log,
     is_bound: bool = True,
+    has_fitted: bool = False,
     images: str = "",
     stopping: Callable[[], bool] = never,
 ) -> PodOutcome:
@@ -90,8 +91,9 @@ def follow(
     of an earlier release's environment. `images` is the prefix of such images. `on_stage` gets "waiting" and "running".
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
+    A run that `has_fitted` a node in an earlier attempt is never too large: that node may return.
     """
-    watch = _Watch(api, name, limits, patience, on_wait, on_log, on_stage, is_bound, images, stopping, time.monotonic())
+    watch = _Watch(api, name, limits, patience, on_wait, on_log, on_stage, is_bound, has_fitted, images, stopping)
     answered = time.monotonic()
     while not cancelled():
         try:
@@ -120,9 +122,10 @@ class _Watch:
     on_log: Callable[[str], None]
     on_stage: Callable[[str], None]
     is_bound: bool
+    has_fitted: bool
     images: str
     stopping: Callable[[], bool]
-    since: float
+    since: float = field(default_factory=time.monotonic)
     was_created: bool = False
     has_run: bool = False
 
@@ -169,12 +172,22 @@ class _Watch:
     def _await_start(self, pod: Object | None, problem: _Problem) -> PodOutcome | None:
         """Report why the run can't start. Returns a failure if waiting longer is useless."""
         self.on_wait(problem.text)
-        if not _is_hopeless(self.api, pod, problem, self.seconds(), self.patience):
+        if not self._is_hopeless(pod, problem):
             return None
         outcome = _give_up(self.api, self.name, problem.text, self.limits)
         if self.is_bound and problem.lacks_node:
             raise NeverStarted(f"there is no more room where its volume is; {outcome.finished.reason}")
         return outcome
+
+    def _is_hopeless(self, pod: Object | None, problem: _Problem) -> bool:
+        if problem.is_awaited:
+            return False
+        if any(reason in problem.text for reason in _PERMANENT):
+            return True
+        may_fit = self.has_fitted or _CORDONED in problem.text or not _TOO_LARGE.search(problem.text)
+        if pod is None or may_fit or self.seconds() <= _GROWTH:
+            return self.seconds() > self.patience
+        return not any(_event(self.api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
 
 
 def end_lost_run(api: KubernetesApi, name: str, seconds: float) -> None:
@@ -217,20 +230,10 @@ def _supervise(
     running = _state(pod, RUN).get("running")
     if not running:
         return
-    if is_stopping or time.time() - _time(running["startedAt"]) > limits.wall_seconds:
+    if is_stopping or time.time() - unix_time(running["startedAt"]) > limits.wall_seconds:
         # The kubelet then sends SIGTERM, and kills the pod after its grace. A deleted pod would lose its log.
         api.patch(PODS, pod["metadata"]["name"], {"spec": {"activeDeadlineSeconds": _PASSED_DEADLINE}})
     on_log(_tail(api, pod["metadata"]["name"]))
-
-
-def _is_hopeless(api: KubernetesApi, pod: Object | None, problem: _Problem, waited: float, patience: float) -> bool:
-    if problem.is_awaited:
-        return False
-    if any(reason in problem.text for reason in _PERMANENT):
-        return True
-    if pod is not None and waited > _GROWTH and _TOO_LARGE.search(problem.text):
-        return not any(_event(api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
-    return waited > patience
 
 
 def _give_up(api: KubernetesApi, job: str, problem: str, limits: Limits) -> PodOutcome:
@@ -244,10 +247,10 @@ def _give_up(api: KubernetesApi, job: str, problem: str, limits: Limits) -> PodO
 
 def _outcome(api: KubernetesApi, job: Object | None, pod: Object | None, limits: Limits) -> PodOutcome | None:
     """The outcome of a run; None before its end."""
-    over = next((c for c in _conditions(job) if c["type"] in ("Complete", "Failed") and c["status"] == "True"), None)
     if pod is None:
-        if over is not None:
-            raise Disrupted(f"the run's pod is gone: {over.get('message') or over.get('reason')}")
+        for ending in (condition_of(job, "Complete"), condition_of(job, "Failed")):
+            if ending.get("status") == "True":
+                raise Disrupted(f"the run's pod is gone: {ending.get('message') or ending.get('reason')}")
         return None
     phase = pod["status"].get("phase")
     if phase not in ("Succeeded", "Failed"):
@@ -266,7 +269,7 @@ def _outcome_of_pod(api: KubernetesApi, pod: Object, limits: Limits) -> PodOutco
     machine = first if isinstance(first, dict) else {}
     ended = _state(pod, RUN).get("terminated") or {}
     code = ended.get("exitCode")
-    seconds = _time(ended["finishedAt"]) - _time(ended["startedAt"]) if ended.get("startedAt") else 0.0
+    seconds = unix_time(ended["finishedAt"]) - unix_time(ended["startedAt"]) if ended.get("startedAt") else 0.0
     verdict: tuple[Status, str]
     was_signalled = _is_out_of_time(pod) or _is_disrupted(pod)  # after SIGTERM, exit code 0 means no finished model
     if pod["status"]["phase"] == "Succeeded" and not was_signalled:
@@ -309,7 +312,7 @@ def _is_disrupted(pod: Object) -> bool:
 
 
 def _is_disruption_target(pod: Object) -> bool:
-    return any(c["type"] == "DisruptionTarget" and c["status"] == "True" for c in _conditions(pod))
+    return condition_of(pod, "DisruptionTarget").get("status") == "True"
 
 
 def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str) -> _Problem | None:
@@ -317,9 +320,9 @@ def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str
     if pod is None:
         refusal = _event(api, "Job", job, "FailedCreate")
         return _Problem(f"the cluster refuses its pod: {refusal}") if refusal else None
-    unscheduled = next((c for c in _conditions(pod) if c["type"] == "PodScheduled" and c["status"] == "False"), None)
-    if unscheduled is not None:
-        return _Problem(f"no node can take it: {unscheduled.get('message', '')}", lacks_node=True)
+    scheduled = condition_of(pod, "PodScheduled")
+    if scheduled.get("status") == "False":
+        return _Problem(f"no node can take it: {scheduled.get('message', '')}", lacks_node=True)
     for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
         waiting = status["state"].get("waiting") or {}
         reason = waiting.get("reason")
@@ -372,15 +375,7 @@ def _state(pod: Object, container: str, among: str = "containerStatuses") -> Obj
     return dict(found[0].get("state") or {}) if found else {}
 
 
-def _conditions(thing: Object | None) -> list[Object]:
-    return list(((thing or {}).get("status") or {}).get("conditions") or ())
-
-
 def _disruption(pod: Object) -> str:
-    condition = next((c for c in _conditions(pod) if c["type"] == "DisruptionTarget"), {})
+    condition = condition_of(pod, "DisruptionTarget")
     status = pod["status"]
     return str(status.get("message") or condition.get("message") or status.get("reason") or "it was evicted").strip()
-
-
-def _time(text: str) -> float:
-    return datetime.fromisoformat(text).timestamp()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -44,6 +45,17 @@ PODS = kind("v1", "pods")
 CLAIMS = kind("v1", "persistentvolumeclaims")
 SECRETS = kind("v1", "secrets")
 EVENTS = kind("v1", "events")
+
+
+def condition_of(thing: Object | None, name: str) -> Object:
+    """An object's condition of this type; empty if it has none."""
+    status = (thing or {}).get("status") or {}
+    return next((dict(found) for found in status.get("conditions") or () if found["type"] == name), {})
+
+
+def unix_time(timestamp: str) -> float:
+    """The seconds of a time in an object."""
+    return datetime.fromisoformat(timestamp).timestamp()
 
 
 class AccountRefused(Unavailable):
@@ -150,8 +162,11 @@ class KubernetesApi:
         with suppress(_Missing):
             self._call(self.dynamic.patch, kind, body, name, self.namespace, content_type=merge)
 
-    def delete(self, kind: Resource, name: str = "", *, labels: str = "") -> None:
-        """Delete one object, or all with these labels, and what they own. Does nothing if there are none."""
+    def delete(self, kind: Resource, name: str = "", *, labels: str = "", at_once: bool = False) -> None:
+        """Delete one object, or all with these labels, and what they own. Does nothing if there are none.
+
+        `at_once` removes a pod without waiting for its kubelet.
+        """
         with suppress(_Missing):
             self._call(
                 self.dynamic.delete,
@@ -160,6 +175,7 @@ class KubernetesApi:
                 self.namespace,
                 label_selector=labels or None,
                 propagation_policy="Background",
+                grace_period_seconds=0 if at_once else None,
             )
 
     def log(self, pod: str, container: str, **options: int) -> Iterator[bytes]:

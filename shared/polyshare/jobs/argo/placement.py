@@ -66,7 +66,16 @@ def find_node(
         node = ((pod_of(api, name) or {}).get("spec") or {}).get("nodeName", "")
         return bool(node) or reporter.fenced.is_set()
 
-    outcome = follow(api, name, limits, cluster.patience, cancelled=is_placed, on_wait=reporter.wait, is_bound=False)
+    outcome = follow(
+        api,
+        name,
+        limits,
+        cluster.patience,
+        cancelled=is_placed,
+        on_wait=reporter.wait,
+        is_bound=False,
+        has_fitted=job.attempt > 1,
+    )
     if outcome.finished.status == "failed":
         raise Stopped(f"the {'training' if job.action == 'train' else 'translation'} failed: {outcome.finished.reason}")
     reporter.say("a node has room for it\n")

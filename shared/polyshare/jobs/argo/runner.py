@@ -8,6 +8,7 @@ argo-server need not run.
 from __future__ import annotations
 
 import json
+import logging
 import re
 import time
 from collections.abc import Mapping
@@ -25,12 +26,14 @@ from argo_workflows.models import ObjectMeta
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.errors import Conflict, Invalid
-from polyshare.jobs.argo.kubernetes import SECRETS, WORKFLOWS, KubernetesApi
+from polyshare.jobs.argo import lost_nodes
+from polyshare.jobs.argo.kubernetes import PODS, SECRETS, WORKFLOWS, AccountRefused, KubernetesApi
 
 _JOB, _ATTEMPT = "polyshare.job", "polyshare.attempt"
 _PHASE = "workflows.argoproj.io/phase"  # a label that Argo keeps
 _ID = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,48}[a-z0-9])?")  # so that name, attempt and Argo's suffix fit a label
 _ENDED = ("Succeeded", "Failed", "Error")
+_log = logging.getLogger("polyshare")
 
 
 class ArgoRunner:
@@ -80,6 +83,16 @@ class ArgoRunner:
         if phase in _ENDED:
             return RunnerState(RunState.GONE, detail=self._failure(newest["name"]) if phase != "Succeeded" else "")
         return RunnerState(RunState.RUNNING if phase == "Running" else RunState.QUEUED)
+
+    def rescue(self, job_id: str) -> str:
+        """See job.Runner."""
+        try:
+            pods = self._api.list(PODS, f"{_JOB}={_checked(job_id)}")
+            lost_nodes.release(self._api, pods)
+        except AccountRefused as error:  # the role of an earlier release
+            _log.warning("jobs can't leave a lost node until infra/workflows is applied again: %s", error.message)
+            return ""
+        return lost_nodes.volume_problem(pods)
 
     def _failure(self, name: str) -> str:
         """The reason of a workflow's failure: the message of the first pod that failed, or else the workflow's own."""

@@ -95,6 +95,10 @@ class LocalRunner:
         running = set(os.listdir(self._spool / "running")) if (self._spool / "running").is_dir() else set()
         return RunnerState(RunState.RUNNING if newest.path.stem in running else RunState.QUEUED)
 
+    def rescue(self, job_id: str) -> str:
+        """See job.Runner. There is only this machine."""
+        return ""
+
 
 def read_entries(spool: Path, job_id: str = "*", known: Mapping[str, SpooledJob] = {}) -> Iterator[SpooledJob]:
     """The jobs in a spool. Their files never change, so those in `known`, by file name, are not read again."""

@@ -1,15 +1,17 @@
-"""Trainings that end early, but first upload their work: cancelled ones, and attempts whose run was lost."""
+"""Trainings that end early, but first upload their work: cancelled ones, and attempts that lost their node."""
 
 from __future__ import annotations
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.jobs import JobRow, JobState
-from polyshare.catalogue.tables import stages
+from polyshare.catalogue.tables import jobs, stages
 from polyshare.domain.assets import Action
+from polyshare.domain.log_tail import waiting_line
 from polyshare.domain.saved import INTERRUPTED, STOPPING
 
 _PATIENCE_SECONDS = 600.0  # on a cluster, the step that uploads needs a node, and may never get one
+_VOLUME_HOURS = 24  # of waiting for a volume with checkpoints, which the next attempt deletes
 
 
 def has_work_to_save(connection: sa.Connection, job: JobRow) -> bool:
@@ -29,14 +31,31 @@ def stop_reason(connection: sa.Connection, asset: str) -> str | None:
     return connection.scalar(sa.select(stages.c.detail).where(stages.c.asset == asset, stages.c.stage == STOPPING))
 
 
-def is_overdue(connection: sa.Connection, job: JobRow, now: float) -> bool:
-    """Whether the registry has waited long enough for the work of a job that ends early."""
-    long_ago = now - _PATIENCE_SECONDS
-    is_silent = (job.last_report or 0) < long_ago
+def is_overdue(connection: sa.Connection, job: JobRow, now: float, *, lacks_volume: bool) -> bool:
+    """Whether the registry has waited long enough for the work of a job that ends early, or can't reach its volume."""
     stage = last_stage(connection, job.asset)
     if stage == STOPPING:  # it has not begun to upload
-        return last_stage(connection, job.asset, stages.c.at < long_ago) == STOPPING
-    return is_silent and (stage == INTERRUPTED or stop_reason(connection, job.asset) is not None)
+        return last_stage(connection, job.asset, stages.c.at < now - _PATIENCE_SECONDS) == STOPPING
+    silence = now - (job.last_report or 0)
+    if stop_reason(connection, job.asset) is not None:
+        return silence > _PATIENCE_SECONDS
+    if stage != INTERRUPTED and not lacks_volume:
+        return False
+    if has_work_to_save(connection, job):
+        return silence > _VOLUME_HOURS * 3600
+    return silence > _PATIENCE_SECONDS
+
+
+def show_volume_problem(connection: sa.Connection, job: JobRow, problem: str) -> None:
+    """Put the reason why a training waits for its volume in the place of its log."""
+    if not has_work_to_save(connection, job):
+        return
+    line = waiting_line(
+        f"for a node that can mount the volume with its checkpoints ({problem[:500]}). It starts again without them"
+        f" after {_VOLUME_HOURS} hours, or when an operator deletes the workflow {job.id}-{job.attempt}"
+    )
+    is_unchanged = jobs.c.id == job.id, jobs.c.last_report == job.last_report
+    connection.execute(jobs.update().where(*is_unchanged).values(log_tail=line))
 
 
 def last_stage(connection: sa.Connection, asset: str, *conditions: sa.ColumnElement[bool]) -> str | None:

@@ -11,7 +11,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.catalogue.assets import read_asset
-from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobState, read_job
+from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobRow, JobState, read_job
 from polyshare.catalogue.tables import (
     assets,
     idempotency,
@@ -36,7 +36,7 @@ from polyshare.operations.inbox import drops, status
 from polyshare.operations.jobs.attempts import ATTEMPTS, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
-from polyshare.operations.jobs.stopping import is_overdue, last_stage, stop_reason
+from polyshare.operations.jobs.stopping import is_overdue, last_stage, show_volume_problem, stop_reason
 from polyshare.operations.registration.register import acknowledge
 from polyshare.operations.webhooks.queue import wake_webhooks
 
@@ -148,9 +148,11 @@ def _recover_jobs(ports: Ports) -> None:
     )
 
     def recover(row: sa.Row[tuple[object, ...]]) -> None:
-        state = ports.runner().state(row.id)
+        job, state = read_job(row), ports.runner().state(row.id)
+        volume_problem = _rescue(ports, job, state, now)
         with ports.catalogue.reading() as connection:
-            overdue, stopped = is_overdue(connection, read_job(row), now), stop_reason(connection, row.asset)
+            overdue = is_overdue(connection, job, now, lacks_volume=bool(volume_problem))
+            stopped = stop_reason(connection, row.asset)
         if not overdue and _may_report(row, state, now):
             return
         if stopped:
@@ -160,6 +162,7 @@ def _recover_jobs(ports: Ports) -> None:
             if overdue:
                 ports.runner().cancel(row.id)
             detail = state.detail if state else ""
+            detail = volume_problem or detail
             if _was_waiting(ports, row.asset) and is_waiting_line(row.log_tail):
                 detail = row.log_tail.strip()
             suffix = f" ({detail})" if detail else ""
@@ -168,6 +171,18 @@ def _recover_jobs(ports: Ports) -> None:
             start(ports, row.id, lost=row.attempt)
 
     _each(ports, _rows(ports, started, jobs.c.id), recover)
+
+
+def _rescue(ports: Ports, job: JobRow, state: RunnerState | None, now: float) -> str:
+    """Free a job that runs but is silent from a lost node. Returns why it can't reach its volume, if so."""
+    is_running = state is not None and state.state is RunState.RUNNING
+    if not is_running or (job.last_report or 0) > now - _SILENT_SECONDS:
+        return ""
+    problem = ports.runner().rescue(job.id)
+    if problem:
+        with ports.catalogue.transaction() as connection:
+            show_volume_problem(connection, job, problem)
+    return problem
 
 
 def _was_waiting(ports: Ports, asset: str) -> bool:

@@ -23,13 +23,13 @@ STEP = {"saved/checkpoints/step": b"seven"}
 class Attempt:
     """The queued attempt, whose program runs."""
 
-    def __init__(self, world):
+    def __init__(self, world, stage="running"):
         while world.deliver():
             pass
         self.world = world
         (self.job,) = world.runner.queue.values()
         self.document = self.post("start")
-        self.post("progress", stage="running")
+        self.post("progress", stage=stage)
 
     def post(self, what, **body):
         if what not in ("inputs", "outputs"):
@@ -165,11 +165,30 @@ def test_the_checkpoints_of_a_lost_attempt_reach_the_next_ones_and_the_report(wo
     assert check(world.ports, CheckTally(), Silent()) == []
 
 
-def test_an_attempt_that_cannot_upload_its_checkpoints_is_replaced(world, model):
-    Attempt(world).post("progress", stage="interrupted")
-    for attempt in (1, 2):
-        wait(world, 400)
-        assert status(world.ports, ALICE, model).attempt == attempt
+@pytest.mark.parametrize("stage", ["interrupted", "running", "publishing"])
+def test_a_training_waits_a_day_for_the_volume_with_its_checkpoints(world, model, stage):
+    attempt = Attempt(world)
+    attempt.post("progress", stage=stage)
+    world.runner.start(attempt.job)
+    world.runner.volume_problem = "1 node(s) were unschedulable"
+    wait(world, 23 * 3600)
+    waiting = status(world.ports, ALICE, model)
+    assert waiting.attempt == 1
+    assert "1 node(s) were unschedulable" in waiting.log_tail
+    assert f"deletes the workflow {attempt.job.id}-1" in waiting.log_tail
+    wait(world, 2 * 3600)
+    assert status(world.ports, ALICE, model).attempt == 2
+
+
+@pytest.mark.parametrize(("problem", "attempts"), [("no node", 2), ("", 1)])
+def test_a_job_without_checkpoints_waits_ten_minutes_for_its_volume(world, model, problem, attempts):
+    attempt = Attempt(world, stage="fetching")
+    world.runner.start(attempt.job)
+    world.runner.volume_problem = problem
+    wait(world, 400)
+    assert status(world.ports, ALICE, model).attempt == 1
+    wait(world, 400)
+    assert status(world.ports, ALICE, model).attempt == attempts
 
 
 def test_a_new_training_resumes_from_a_failed_one(world, dataset, model):
