@@ -9,9 +9,10 @@ module "controllers" {
   source = "../../modules/controllers"
   count  = var.controllers == null ? 0 : 1
 
-  manifests = var.controllers.manifests
-  images    = var.controllers.images
-  small     = var.controllers.small
+  kubeconfig = var.kubeconfig
+  manifests  = var.controllers.manifests
+  images     = var.controllers.images
+  small      = var.controllers.small
 }
 
 module "api_server" {

@@ -33,7 +33,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
       - name: traefik
-        image: docker.io/library/traefik:v3.6.12
+        image: docker.io/library/traefik:v3.8.3
         command: [traefik]
         args:
         - --global.checknewversion=false

@@ -1,7 +1,7 @@
 # Knative Serving and Eventing, an ingress for Knative, and Argo's workflow controller, from their makers' files.
 locals {
-  releases = jsondecode(file("${path.module}/releases.json"))
-  files = merge([for release in values(local.releases) : {
+  pinned = jsondecode(file("${path.module}/releases.json"))
+  files = merge([for release in concat(local.pinned.knative["1.${local.knative}"].releases, [local.pinned.argo]) : {
     for path, sha256 in release.files : "${release.folder}/${path}" => { sha256 = sha256, namespace = try(release.namespace, null) }
   }]...)
 
@@ -12,7 +12,7 @@ locals {
   texts = [for source in concat(local.downloaded, local.own) : merge(source, {
     text = replace(replace(replace(
       source.text,
-      "/(argoproj/[a-z-]+):latest/", "$1:${local.releases.argo.version}"),
+      "/(argoproj/[a-z-]+):latest/", "$1:${local.pinned.argo.version}"),
       local.image, replace(var.images, "{", "$${")),
     "/(requests:\\s+cpu:) (\\w+)/", var.small ? "$1 10m" : "$1 $2")
   })]
@@ -29,13 +29,15 @@ locals {
     "ConfigMap/knative-serving/config-deployment" = var.small ? { queue-sidecar-cpu-request = "1m" } : {}
   }
 
+  unused = ["Deployment/knative-eventing/job-sink", "StatefulSet/knative-eventing/request-reply"]
+
   named = { for document in local.documents : "${document.kind}/${try(document.metadata.namespace, "")}/${document.metadata.name}" => document }
   manifests = {
     for key, document in local.named : key => merge(
       # The rules of an aggregated role are Kubernetes' to fill in.
       { for field, value in document : field => value if field != "rules" || !can(document.aggregationRule) },
       { for data in [lookup(local.settings, key, {})] : "data" => merge(document.data, data) if length(data) > 0 },
-    ) if key != "Deployment/knative-eventing/job-sink" # not used
+    ) if !contains(local.unused, key)
   }
 
   stage = {
@@ -56,6 +58,10 @@ data "http" "file" {
   }
 
   lifecycle {
+    precondition {
+      condition     = length(local.possible) > 0
+      error_message = "No Knative in releases.json fits this cluster (${jsonencode(local.cluster)}). Upgrade Kubernetes, or manage Knative yourself."
+    }
     postcondition {
       condition     = sha256(self.response_body) == each.value.sha256
       error_message = "${self.url} is not the pinned file: its status is ${self.status_code}, and its SHA-256 is not that in releases.json."

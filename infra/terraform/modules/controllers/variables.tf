@@ -1,3 +1,9 @@
+variable "kubeconfig" {
+  description = "Path of the cluster's kubeconfig, with which kubectl reads the installed versions. Without it, Knative stays at the oldest version in releases.json."
+  type        = string
+  default     = null
+}
+
 variable "manifests" {
   description = "Where to download the files of releases.json: GitHub, or your mirror with the same paths. Their hashes are checked."
   type        = string

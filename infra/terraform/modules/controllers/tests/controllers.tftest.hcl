@@ -1,4 +1,4 @@
-# `make test-platform` applies the real files.
+# `make test-platform` and `make test-upgrade` apply the real files.
 mock_provider "kubectl" {}
 
 mock_provider "http" {
@@ -7,8 +7,97 @@ mock_provider "http" {
   }
 }
 
+variables {
+  kubeconfig = "kubeconfig"
+}
+
 run "another_file_than_the_pinned_one_is_refused" {
   command = plan
 
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.35.0", knative = "" } }
+  }
+
   expect_failures = [data.http.file]
+}
+
+run "a_new_cluster_gets_the_newest_knative" {
+  command = plan
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.34.4", knative = "" } }
+  }
+
+  expect_failures = [data.http.file]
+
+  assert {
+    condition     = local.knative == 23
+    error_message = "It chose 1.${local.knative}."
+  }
+}
+
+run "an_old_kubernetes_gets_the_newest_knative_that_runs_on_it" {
+  command = plan
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.33.5-eks-113cf36", knative = "" } }
+  }
+
+  expect_failures = [data.http.file, check.knative]
+
+  assert {
+    condition     = local.knative == 21 && local.next_step == "upgrade Kubernetes to 1.34, and apply again"
+    error_message = "It chose 1.${local.knative}."
+  }
+}
+
+run "an_apply_takes_one_step" {
+  command = plan
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.35.0", knative = "1.19.9 1.19.8 " } }
+  }
+
+  expect_failures = [data.http.file, check.knative]
+
+  assert {
+    condition     = local.knative == 20 && local.next_step == "apply again"
+    error_message = "It chose 1.${local.knative}."
+  }
+}
+
+run "an_unfinished_step_is_repeated" {
+  command = plan
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.35.0", knative = "1.21.3 1.20.3 1.21.4 " } }
+  }
+
+  expect_failures = [data.http.file, check.knative]
+
+  assert {
+    condition     = local.knative == 21 && local.next_step == "apply again"
+    error_message = "It chose 1.${local.knative}."
+  }
+}
+
+run "a_newer_knative_is_never_replaced" {
+  command = plan
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.36.0", knative = "1.99.0 " } }
+  }
+
+  expect_failures = [data.http.file]
+
+  assert {
+    condition     = length(local.possible) == 0
+    error_message = "It would downgrade Knative."
+  }
 }
