@@ -44,6 +44,7 @@ class Validator:
     rpc_port: int
     peer_port: int
     process: subprocess.Popen[bytes] | None = None
+    program: Path = PROGRAM
     _log: Path = field(init=False)
 
     def __post_init__(self) -> None:
@@ -84,8 +85,8 @@ class Validator:
         self.begin(genesis)
 
     def begin(self, genesis: Path) -> None:
-        """Create an empty chain in the node's folder."""
-        self._run("init", str(genesis)).wait(timeout=60)
+        """Create an empty chain in the node's folder. An existing chain only takes the settings."""
+        assert self._run("init", str(genesis)).wait(timeout=60) == 0, self._log.read_text()[-800:]
 
     def start(self) -> None:
         self.process = self._run(
@@ -118,7 +119,7 @@ class Validator:
     def _run(self, *arguments: str) -> subprocess.Popen[bytes]:
         environ = {"PATH": os.defpath, "HOME": str(self.folder), "PRIVATE_CONFIG": "ignore"}
         with self._log.open("ab") as log:
-            command = [str(PROGRAM), "--datadir", str(self.folder), *arguments]
+            command = [str(self.program), "--datadir", str(self.folder), *arguments]
             return subprocess.Popen(command, env=environ, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 

@@ -3,7 +3,7 @@ set -eu
 i=${HOSTNAME##*-}
 mkdir -p /data/geth
 cp /config/static-nodes.json /config/permissioned-nodes.json /data/ # read at each connection, so peers come and go
-[ -d /data/geth/chaindata ] || geth --datadir /data --nousb init /config/genesis.json
+geth --datadir /data --nousb init /config/genesis.json # an existing chain only takes its settings
 # Voting and administration are possible only through the socket in this pod. Functions use the HTTP port.
 exec geth --config /config/config.toml --datadir /data --nodekey /keys/nodekey-"$i" --networkid "$CHAIN_ID" \
   --permissioned --nodiscover --nat none --ipcpath /tmp/geth.ipc --nousb --syncmode full --gcmode archive --cache 128 \

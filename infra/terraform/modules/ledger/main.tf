@@ -7,8 +7,14 @@ locals {
   hosts  = [for i in range(local.count) : "validator-${i}.${var.namespace}.svc"]
   enodes = [for i, key in var.nodes : "enode://${key}@${local.hosts[i]}:30303?discport=0"]
 
+  # Without a quorum, QBFT doubles its timeout in each round, so a halt could outlast its cause by as long again.
+  # This cap is no part of the chain: existing networks can get it, and GoQuorum before 23.4 ignores it.
+  genesis = jsondecode(var.genesis)
+  qbft    = merge({ maxRequestTimeoutSeconds = 16 }, try(local.genesis.config.qbft, {}))
+  capped  = merge(local.genesis, { config = merge(local.genesis.config, { qbft = local.qbft }) })
+
   config = {
-    "genesis.json"            = var.genesis
+    "genesis.json"            = var.client == "goquorum" ? jsonencode(local.capped) : var.genesis
     "static-nodes.json"       = jsonencode(local.enodes)
     "permissioned-nodes.json" = jsonencode(local.enodes)
     "config.toml"             = "[Node.P2P]\nListenAddr = \":30303\"\nNoDiscovery = true\nMaxPeers = 25\n"
@@ -91,6 +97,7 @@ locals {
         serviceName         = "validator"
         replicas            = local.count
         podManagementPolicy = "Parallel"
+        minReadySeconds     = 45 # in an upgrade, a validator finds its peers again before the next one stops
         selector            = { matchLabels = { app = "validator" } }
         template = {
           metadata = {

@@ -31,6 +31,15 @@ run "each_validator_has_an_address_that_outlives_its_pod" {
   }
 }
 
+run "the_timeout_of_a_round_has_a_cap" {
+  command = plan
+
+  assert {
+    condition     = jsondecode(output.manifests["config"].data["genesis.json"]).config == { chainId = 1337, qbft = { maxRequestTimeoutSeconds = 16 } }
+    error_message = "The chain can stay halted long after its validators are back."
+  }
+}
+
 run "only_those_who_read_and_write_it_reach_the_ledger" {
   command = plan
 
