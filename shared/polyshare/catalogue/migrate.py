@@ -82,7 +82,7 @@ def _known_revision(connection: sa.Connection) -> str | None:
     from alembic.script import ScriptDirectory
 
     if found not in {script.revision for script in ScriptDirectory(str(_SCRIPTS)).walk_revisions()}:
-        raise Conflict(
+        raise Conflict(  # Terraform's wait.sh looks for these words
             f"the database is at revision {found}, and this release knows revisions up to {REVISION}:"
             " install the release that last migrated it"
         )

@@ -9,10 +9,10 @@ k() { kubectl -n "$NAMESPACE" "$@"; }
 
 deadline=$(($(date +%s) + TIMEOUT))
 
-is_met() {  # is_met CONDITION OBJECT…: waits a minute. After the deadline, it ends the script instead of failing
-  condition=$1
-  shift
-  report=$(k wait --timeout=60s --for="condition=$condition" "$@" 2>&1) && return
+is_met() {  # is_met SECONDS CONDITION OBJECT…: after the deadline, it ends the script instead of failing
+  seconds=$1 condition=$2
+  shift 2
+  report=$(k wait --timeout="${seconds}s" --for="condition=$condition" "$@" 2>&1) && return
   if [ "$(date +%s)" -ge "$deadline" ]; then
     echo "$report" >&2
     echo "polyshare doctor --cluster --namespace $NAMESPACE names the cause. Fix it, then apply again." >&2
@@ -20,6 +20,16 @@ is_met() {  # is_met CONDITION OBJECT…: waits a minute. After the deadline, it
   fi
   sleep 5
   return 1
+}
+
+refuse_rollback() {  # refuse_rollback JOB: ends the script if this is the migration of an earlier release
+  case $1 in */migrate-*) ;; *) return ;; esac
+  # All releases use these words, and one exit code for every failure.
+  refusal=$(k logs "$1" --tail=5 --pod-running-timeout=5s 2>/dev/null | grep 'this release knows revisions up to') || return 0
+  echo "These images are older than the database ($refusal)." >&2
+  echo "The functions were not changed. To stay at the newer release, apply its images again." >&2
+  echo "To run the functions of the previous release on this database, apply with -var wait_seconds=0: see docs/upgrade.md." >&2
+  exit 1
 }
 
 failed_revisions() {
@@ -36,7 +46,10 @@ set-up)
   jobs=$(k get jobs -l app.kubernetes.io/part-of=polyshare -o name)
   for job in $jobs; do
     case $job in */ledger-deploy-*) [ -n "$owner" ] || continue ;; esac
-    until is_met Complete "$job"; do echo "waiting for $job"; done
+    until is_met 10 Complete "$job"; do
+      refuse_rollback "$job"
+      echo "waiting for $job"
+    done
   done
   ;;
 failed)
@@ -47,7 +60,7 @@ ready)
   for revision in $(failed_revisions); do
     k delete revisions.serving.knative.dev "$revision" --ignore-not-found --wait=false # Knative creates it again
   done
-  until is_met Ready ksvc,trigger,broker,pingsource --all; do
+  until is_met 60 Ready ksvc,trigger,broker,pingsource --all; do
     # If its webhook was down, Knative tries a trigger's subscription again only after a change.
     k annotate subscriptions.messaging.knative.dev --all --overwrite "polyshare/retried=$(date +%s)" >/dev/null || true
   done
