@@ -15,5 +15,5 @@ output "rights" {
 
 output "manifests" {
   description = "All applied manifests, by kind and function."
-  value       = merge(local.accounts, local.policies, local.issuer, local.services)
+  value       = merge(local.accounts, local.policies, local.issuer, local.services, local.check)
 }
