@@ -69,12 +69,41 @@ resource "aws_iam_role_policy_attachment" "nodes" {
   policy_arn = "${local.policies}/${each.key}"
 }
 
+# Nothing else in Kubernetes limits the processes of a job. EKS merges this part into the nodes' configuration.
+resource "aws_launch_template" "nodes" {
+  name = "${var.name}-nodes"
+
+  user_data = base64encode(<<-EOT
+    MIME-Version: 1.0
+    Content-Type: multipart/mixed; boundary="PART"
+
+    --PART
+    Content-Type: application/node.eks.aws
+
+    apiVersion: node.eks.aws/v1alpha1
+    kind: NodeConfig
+    spec:
+      kubelet:
+        config:
+          podPidsLimit: 4096
+
+    --PART--
+  EOT
+  )
+}
+
 resource "aws_eks_node_group" "this" {
-  cluster_name    = aws_eks_cluster.this.name
-  node_group_name = var.name
-  node_role_arn   = aws_iam_role.nodes.arn
-  subnet_ids      = values(aws_subnet.private)[*].id
-  instance_types  = var.cluster.instances
+  cluster_name           = aws_eks_cluster.this.name
+  node_group_name_prefix = "nodes-"
+  ami_type               = "AL2023_x86_64_STANDARD" # the older Amazon Linux 2 can't read a NodeConfig
+  node_role_arn          = aws_iam_role.nodes.arn
+  subnet_ids             = values(aws_subnet.private)[*].id
+  instance_types         = var.cluster.instances
+
+  launch_template {
+    id      = aws_launch_template.nodes.id
+    version = aws_launch_template.nodes.latest_version
+  }
 
   scaling_config {
     desired_size = var.cluster.min
@@ -83,7 +112,8 @@ resource "aws_eks_node_group" "this" {
   }
 
   lifecycle {
-    ignore_changes = [scaling_config[0].desired_size] # managed by an autoscaler
+    create_before_destroy = true
+    ignore_changes        = [scaling_config[0].desired_size] # managed by an autoscaler
   }
 
   depends_on = [aws_iam_role_policy_attachment.nodes]
@@ -120,8 +150,8 @@ resource "aws_iam_openid_connect_provider" "cluster" {
 }
 
 resource "aws_ecr_repository" "this" {
-  for_each = toset([
-    "functions", "page", "ledger", "gateway", "env-gate", "env-sklearn", "env-torch",
+  for_each = setunion(var.more_repositories, [
+    "functions", "page", "ledger", "serve", "gateway", "env-gate", "env-sklearn", "env-torch",
     "env-translator-onnx", "env-translator-sklearn", "env-translator-torch",
   ])
 

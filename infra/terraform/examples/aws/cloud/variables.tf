@@ -102,3 +102,10 @@ variable "is_kept" {
   type        = bool
   default     = true
 }
+
+variable "more_repositories" {
+  description = "Further image repositories, such as env-boosting and env-translator-boosting for the environment uv:boosting."
+  type        = set(string)
+  default     = []
+  nullable    = false
+}

@@ -35,6 +35,10 @@ run "aws_accepts_the_first_apply" {
     condition     = keys(aws_eks_addon.this) == ["aws-ebs-csi-driver", "vpc-cni"]
     error_message = "Jobs get no volumes, or NetworkPolicies are ignored."
   }
+  assert {
+    condition     = strcontains(base64decode(aws_launch_template.nodes.user_data), "podPidsLimit") && contains(keys(aws_ecr_repository.this), "serve")
+    error_message = "Jobs have no limit on their processes, or the image serve has no repository."
+  }
 }
 
 run "a_minor_version_is_kept_and_a_private_cluster_gets_a_warning" {
