@@ -9,10 +9,15 @@ locals {
   caddyfile = templatefile("${path.module}/Caddyfile.tftpl", {
     host        = var.address.host
     certificate = !local.is_acme
+    proxies     = var.address.proxies
     buckets     = var.buckets
     store       = "store.${var.namespace}.svc:8333"
     functions   = { for name in var.functions.names : name => "${replace(name, "_", "-")}.${var.namespace}.svc.cluster.local" }
   })
+
+  # Otherwise, the nodes replace each client's address by their own, and clients share their rate limits.
+  # Not for a NodePort: it would then answer only on the gateway's nodes.
+  traffic_policy = var.address.service.type == "LoadBalancer" ? { externalTrafficPolicy = "Local" } : {}
 
   manifests = {
     "config" = { apiVersion = "v1", kind = "ConfigMap", metadata = local.metadata, data = { Caddyfile = local.caddyfile } }
@@ -20,11 +25,11 @@ locals {
       apiVersion = "v1"
       kind       = "Service"
       metadata   = merge(local.metadata, { annotations = var.address.service.annotations })
-      spec = {
+      spec = merge(local.traffic_policy, {
         type     = var.address.service.type
         selector = { app = "gateway" }
         ports    = [{ name = "https", port = 443, targetPort = 8443 }, { name = "http", port = 80, targetPort = 8080 }]
-      }
+      })
     }
     "policy" = {
       apiVersion = "networking.k8s.io/v1"

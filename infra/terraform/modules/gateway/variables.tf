@@ -18,11 +18,13 @@ variable "address" {
   description = <<-EOT
     `host`: the name that leads to the Service `gateway`. `certificate`: a Secret of the type kubernetes.io/tls; without it, Let's Encrypt
     issues one, which is kept on a volume of the storage `class`. `service`: type and annotations of the Service.
+    `proxies`: address ranges of load balancers that send the client's address by the PROXY protocol.
   EOT
   type = object({
     host        = string
     certificate = optional(string)
     service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+    proxies     = optional(set(string), [])
     class       = optional(string)
   })
   nullable = false
@@ -30,6 +32,10 @@ variable "address" {
   validation {
     condition     = can(regex("^[a-z0-9.-]+$", var.address.host))
     error_message = "Write the host name in lower case, without scheme or port, such as models.example.org."
+  }
+  validation {
+    condition     = alltrue([for range in var.address.proxies : can(cidrhost(range, 0))])
+    error_message = "Write each of the proxies as an address range, such as 10.0.0.0/24."
   }
 }
 

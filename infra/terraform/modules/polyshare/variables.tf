@@ -41,6 +41,7 @@ variable "address" {
     host        = string
     certificate = optional(string)
     service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+    proxies     = optional(set(string), [])
     class       = optional(string)
   })
   default = null

@@ -44,6 +44,7 @@ variable "address" {
     host        = string
     certificate = optional(string)
     service     = optional(object({ type = optional(string, "LoadBalancer"), annotations = optional(map(string), {}) }), {})
+    proxies     = optional(set(string), [])
   })
   default = null
 }

@@ -33,3 +33,25 @@ run "a_secret_needs_neither" {
     error_message = "It has a volume, or can reach other machines."
   }
 }
+
+run "a_load_balancer_keeps_the_address_of_the_client" {
+  command = plan
+
+  assert {
+    condition     = output.manifests.service.spec.externalTrafficPolicy == "Local" && !strcontains(local.caddyfile, "proxy_protocol")
+    error_message = "Rate limits would count nodes, or any client could claim an address."
+  }
+}
+
+run "named_proxies_can_send_the_address_of_the_client" {
+  command = plan
+
+  variables {
+    address = { host = "models.example.org", service = { type = "NodePort" }, proxies = ["10.0.0.0/24"] }
+  }
+
+  assert {
+    condition     = strcontains(local.caddyfile, "allow 10.0.0.0/24") && !can(output.manifests.service.spec.externalTrafficPolicy)
+    error_message = "The PROXY protocol is off, or only some nodes answer."
+  }
+}
