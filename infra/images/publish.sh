@@ -5,8 +5,8 @@
 #
 #   publish.sh registry.example.org/polyshare uv:sklearn uv:boosting > images.tfvars.json
 #
-# The servers' images are copied from these, so that the cluster pulls from one registry; set a variable to "" to leave one
-# out: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
+# The servers' images are copied from their makers, so that the cluster pulls from one registry. A variable names another
+# source, or "" for none: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
 set -euo pipefail
 prefix=${1:?a prefix, such as registry.example.org/polyshare}
 shift
@@ -62,10 +62,15 @@ copy() {  # copy NAME SOURCE
   [[ $digest =~ ^sha256:[0-9a-f]{64}$ ]] || { echo "$ENGINE printed no digest for $prefix/$1:$tag: $digest" >&2; exit 1; }
   made[$1]=$prefix/$1@$digest
 }
-copy postgres "${POSTGRES-docker.io/library/postgres:18}"
-copy seaweedfs "${SEAWEEDFS-docker.io/chrislusf/seaweedfs:4.48}"
-copy validator "${VALIDATOR-docker.io/quorumengineering/quorum:22.7.4}"
-copy gateway "${GATEWAY-docker.io/library/caddy:2.11.2}"
+
+image_of() {  # image_of PART: its maker's image, in the version of this release
+  $python -c 'import sys; from polyshare.stack.doctor.parts import read_parts; part = read_parts()[sys.argv[1]]; print(f"{part.image}:{part.installed}")' "$1"
+}
+
+copy postgres "${POSTGRES-$(image_of PostgreSQL)}"
+copy seaweedfs "${SEAWEEDFS-$(image_of SeaweedFS)}"
+copy validator "${VALIDATOR-$(image_of GoQuorum)}"
+copy gateway "${GATEWAY-$(image_of Caddy)}"
 made[environments]=$prefix/env-
 for name in "${!made[@]}"; do printf '%s\n%s\n' "$name" "${made[$name]}"; done | $python -c '
 import json, sys

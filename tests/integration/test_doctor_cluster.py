@@ -74,7 +74,29 @@ def test_an_account_with_the_rights_of_the_last_release_finds_no_problem(examine
     refused = ("/api/v1/nodes", f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies/steps")
     found = examine(lambda answers: answers.update(dict.fromkeys(refused, 403)))
     assert wrong(found) == {}
-    assert [what for what in found if found[what].found.startswith("not checked")] == ["NetworkPolicy steps", "GPUs"]
+    assert [what for what in found if found[what].found.startswith("not checked")] == [
+        "podPidsLimit",
+        "NetworkPolicy steps",
+        "GPUs",
+    ]
+
+
+def test_parts_without_support_get_a_warning(examine: Examine) -> None:
+    def change(answers):
+        controller = named(answers, "/apis/apps/v1/namespaces/knative-serving/deployments", "controller")
+        controller["metadata"]["labels"]["app.kubernetes.io/version"] = "1.19.9"
+
+    found = examine(change)
+    assert wrong(found) == {}
+    assert found["support of Knative"].warning
+    assert "since 2026-02-03" in found["support of Knative"].found
+
+
+@pytest.mark.parametrize(("limit", "warns"), [(-1, True), (4096, False)])
+def test_a_kubelet_without_a_limit_on_processes_gets_a_warning(examine: Examine, limit, warns) -> None:
+    configuration = {"/api/v1/nodes/node1/proxy/configz": {"kubeletconfig": {"podPidsLimit": limit}}}
+    finding = examine(lambda answers: answers.update(configuration))["podPidsLimit"]
+    assert (finding.warning, "node1" in finding.found) == (warns, True)
 
 
 @pytest.mark.parametrize("has_key", [True, False])

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
+from polyshare.jobs.argo.kubernetes import AccountRefused, KubernetesApi, Object, kind
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.machine import Finding
+from polyshare.stack.doctor.parts import check_support
 
 DEPLOYMENTS = kind("apps/v1", "deployments")
 _KINDS = (  # group, version, kinds, the product that installs them
@@ -22,6 +24,7 @@ _CONTROLLERS = (  # namespace (empty: any), deployments, their product
     ("knative-eventing", {"eventing-controller", "eventing-webhook"}, "Knative Eventing"),
     ("", {"workflow-controller"}, "Argo Workflows"),
 )
+_PARTS = {"controller": "Knative", "workflow-controller": "Argo Workflows", "traefik": "Traefik"}  # by deployment
 PRODUCTS = frozenset(_OLDEST)
 
 
@@ -61,6 +64,16 @@ def controllers(seen: EarlierResults) -> Iterator[Finding]:
             if old:
                 advice = f"upgrade {part} to {'.'.join(map(str, _OLDEST[part]))} or newer"
             yield Finding(f"{part}: {name}", available > 0 and not old, found, advice)
+            yield from _support(deployment)
+    with suppress(AccountRefused):
+        if ingress := seen.cluster.at("knative-ingress").get(DEPLOYMENTS, "traefik"):
+            yield from _support(ingress)
+
+
+def _support(deployment: Object) -> Iterator[Finding]:
+    part, version = _PARTS.get(deployment["metadata"]["name"]), _version(deployment)
+    if part is not None and version is not None:
+        yield from check_support(part, f"{version[0]}.{version[1]}")
 
 
 def _version(deployment: Object) -> tuple[int, int] | None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 
 import sqlalchemy as sa
 
@@ -17,9 +19,11 @@ from polyshare.ledger.rpc import Rpc
 from polyshare.ports import Bucket
 from polyshare.stack.doctor.cluster_access import EarlierResults, database_url, node_url, reached_store, settings_of
 from polyshare.stack.doctor.machine import Finding, older_translations
+from polyshare.stack.doctor.parts import check_support
 from polyshare.store.probe import probe
 
 _OLD_BLOCK = 120.0  # seconds
+_GOQUORUM = re.compile(r"\(quorum-v([\d.]+)")  # in the name of its client
 
 
 def database(seen: EarlierResults) -> Iterator[Finding]:
@@ -29,6 +33,8 @@ def database(seen: EarlierResults) -> Iterator[Finding]:
             with engine.connect() as connection:
                 found = revision_of(connection)
                 yield from older_translations(connection)
+                if connection.dialect.name == "postgresql":
+                    yield from check_support("PostgreSQL", connection.scalar(sa.text("SHOW server_version")))
         except sa.exc.DBAPIError as error:
             advice = "check that the server runs, its log, and the password in its Secret"
             yield Finding("database", False, str(error.orig).strip(), advice)
@@ -68,6 +74,7 @@ def ledger(seen: EarlierResults) -> Iterator[Finding]:
     advice = (
         "check that most validators run, and that POLYSHARE_LEDGER_RPC and POLYSHARE_TRUST_ROOT belong to one chain"
     )
+    clients: set[str] = set()
     for number, url in enumerate(settings.ledger_rpc.split(","), 1):
         name = f"ledger node {number}"
         try:
@@ -75,9 +82,13 @@ def ledger(seen: EarlierResults) -> Iterator[Finding]:
                 check_trust_root(near, trust_root(settings.trust_root))
                 with Rpc(near, timeout=10) as rpc:
                     block = rpc.call("eth_getBlockByNumber", "latest", False)
+                    with suppress(PolyshareError):  # a node may not offer the method
+                        clients.add(str(rpc.call("web3_clientVersion")))
         except PolyshareError as error:
             yield Finding(name, False, error.message, advice)
             continue
         age = time.time() - int(block["timestamp"], 16)
         found = f"block {int(block['number'], 16)}, {max(age, 0):.0f} s old; its contracts match the trust root"
         yield Finding(name, age < _OLD_BLOCK, found, advice)
+    for version in sorted(set(_GOQUORUM.findall(" ".join(clients)))):
+        yield from check_support("GoQuorum", version)

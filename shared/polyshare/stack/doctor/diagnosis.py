@@ -12,8 +12,10 @@ from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster import examine_deployment, is_deployed
 from polyshare.stack.doctor.cluster_gpus import NODES, gpu_types
+from polyshare.stack.doctor.cluster_nodes import check_process_limit
 from polyshare.stack.doctor.end_to_end import run_jobs
 from polyshare.stack.doctor.machine import Finding
+from polyshare.stack.doctor.parts import check_support, read_parts
 from polyshare.stack.doctor.preflight.checks import examine_requirements
 from polyshare.stack.doctor.preflight.variables import Variables
 
@@ -39,7 +41,9 @@ def examine_cluster(
     except PolyshareError as error:
         advice = "set KUBECONFIG to a kubeconfig for the cluster, with an account that can read its objects"
         return Diagnosis([Finding("cluster", False, error.message, advice)])
-    findings = [check_version(cluster.server, version)]
+    findings = [check_version(cluster.server, version), *check_support("Kubernetes", version)]
+    findings += check_support("Debian", read_parts()["Debian"].installed)
+    findings += attempt("podPidsLimit", check_process_limit(cluster))
     if deployed:
         findings += examine_deployment(cluster)
         if end_to_end:

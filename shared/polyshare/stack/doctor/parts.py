@@ -1,0 +1,44 @@
+"""The versions of other projects' parts, and the ends of their support, from `parts.toml`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import date
+from pathlib import Path
+
+import msgspec
+
+from polyshare.stack.doctor.machine import Finding
+
+
+class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """See `parts.toml`."""
+
+    installed: str = ""
+    image: str = ""
+    remedy: str = ""
+    ends: dict[str, date] = {}
+
+
+def read_parts() -> dict[str, Part]:
+    """The parts by name."""
+    return msgspec.toml.decode(Path(__file__).with_name("parts.toml").read_bytes(), type=dict[str, Part])
+
+
+def check_support(name: str, version: str, today: date | None = None) -> Iterator[Finding]:
+    """A warning if the support of this version has ended; nothing for a version that is supported or unknown."""
+    part, running = read_parts()[name], _numbers(version)
+    if not running:
+        return
+    for series, end in part.ends.items():  # the oldest first, whose end also holds for still older ones
+        numbers = _numbers(series)
+        if running[: len(numbers)] <= numbers:
+            if end < (today or date.today()):
+                found = f"{version} has had no security fixes since {end} at the latest"
+                yield Finding(f"support of {name}", True, found, part.remedy, warning=True)
+            return
+
+
+def _numbers(version: str) -> tuple[int, ...]:
+    return tuple(int(number) for number in re.findall(r"\d+", version))
