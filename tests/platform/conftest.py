@@ -5,9 +5,15 @@
 | KUBECONFIG | the cluster; its namespaces polyshare and polyshare-jobs are created and destroyed |
 | POLYSHARE_TEST_REGISTRY | host:port of a plain-HTTP registry that this machine pushes to and the nodes pull from |
 | POLYSHARE_TEST_BASE | in that registry, a Debian with Python 3.11, a shell and busybox [python3:base] |
-| POLYSHARE_TEST_CONTROLLERS | for mirrors: `manifests` and `images` of the Terraform module controllers, as JSON |
+| POLYSHARE_TEST_CONTROLLERS | `manifests` and `images` of the module controllers, as JSON; `{knative}` becomes 1.N |
 | POLYSHARE_TEST_ENVIRONMENTS | for a selection of the tests: the only environments to build, such as uv:sklearn |
 | POLYSHARE_TEST_FIGURES | a file for the figures, as JSON |
+| POLYSHARE_TEST_SPARE_NODE | a second node on the machine of the first, with the taint gpu, that tests may drain |
+| POLYSHARE_TEST_KUBELET | a program that stops (`stop`) and starts (`start`) the kubelet of that node |
+| KEEP | 1 keeps the deployment after the last test too |
+
+A run that fails or is interrupted keeps its deployment, and its state in .make/platform. The next run deploys the new
+commits, if there are any, and runs only the tests that have not passed. It destroys the deployment when they have.
 
 Images: tests/platform/images.py. Terraform uses its normal provider configuration.
 """
@@ -27,10 +33,28 @@ from tests.platform.deployment import HOST, NAMESPACE, Deployment, forwarded
 from tests.platform.figures import Figures
 from tests.platform.names.sitecustomize import install
 from tests.platform.node import Node
+from tests.platform.progress import Progress
 from tests.platform.user import User
 from tests.support.cluster.images import Registry
 from tests.support.cluster.world import kubectl
 from tests.support.paths import ROOT
+
+TRAINER = ROOT / "tests/support/cluster/trainer.py"
+_PROGRESS = Progress(ROOT / ".make/platform")
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.nodeid in _PROGRESS.get("passed", []):
+        pytest.skip("it passed earlier on this deployment")
+
+
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> None:
+    if call.when == "call" and call.excinfo is None:
+        _PROGRESS.append("passed", item.nodeid)
+
+
+def _is_skipped(item: pytest.Item) -> bool:
+    return any(mark.args[0] for mark in item.iter_markers("skipif"))
 
 
 def _missing() -> str | None:
@@ -42,8 +66,11 @@ def _missing() -> str | None:
             return f"{name} is not set: tests/platform/conftest.py says what it is"
     if not kubectl("get", "nodes", check=False):
         return "the cluster of KUBECONFIG does not answer"
-    if kubectl("get", "namespace", NAMESPACE, check=False):
+    is_deployed, is_ours = bool(kubectl("get", "namespace", NAMESPACE, check=False)), _PROGRESS.get("secrets", False)
+    if is_deployed and not is_ours:
         return f"the cluster has a namespace {NAMESPACE} already: destroy what is there first"
+    if is_ours and not is_deployed:
+        return f"{_PROGRESS.folder} belongs to a deployment that is gone: delete that folder"
     base = os.environ.get("POLYSHARE_TEST_BASE", "python3:base")
     if not Registry(os.environ["POLYSHARE_TEST_REGISTRY"]).has(base):
         return f"the registry has no image {base}: push one and set POLYSHARE_TEST_BASE"
@@ -51,8 +78,13 @@ def _missing() -> str | None:
 
 
 @pytest.fixture(scope="session")
-def figures() -> Iterator[Figures]:
-    measured = Figures()
+def progress() -> Progress:
+    return _PROGRESS
+
+
+@pytest.fixture(scope="session")
+def figures(progress: Progress) -> Iterator[Figures]:
+    measured = Figures(progress)
     yield measured
     print(f"\n{measured.table()}")
 
@@ -64,30 +96,39 @@ def checkout() -> Path:
 
 
 @pytest.fixture(scope="session")
-def deployment(tmp_path_factory: pytest.TempPathFactory, figures: Figures, checkout: Path) -> Iterator[Deployment]:
-    """The applied deployment; always destroyed at the end, unless KEEP=1."""
+def deployment(
+    request: pytest.FixtureRequest, progress: Progress, figures: Figures, checkout: Path
+) -> Iterator[Deployment]:
+    """The applied deployment."""
     missing = _missing()
     if missing is not None:
         pytest.skip(missing)
-    registry, base = (
-        Registry(os.environ["POLYSHARE_TEST_REGISTRY"]),
-        os.environ.get("POLYSHARE_TEST_BASE", "python3:base"),
-    )
-    node = Node(f"{registry.host}/{base}")
-    with ExitStack() as undone:
-        node.make_room(undone)
-        node.add_volumes(undone)
-        made = Deployment(tmp_path_factory.mktemp("deployment"), registry, base, node, checkout)
-        if os.environ.get("KEEP"):
-            undone.pop_all()
-        else:
-            undone.callback(lambda: figures.add("destroy, s", f"{made.destroy():.0f}"))
+    registry = Registry(os.environ["POLYSHARE_TEST_REGISTRY"])
+    base = os.environ.get("POLYSHARE_TEST_BASE", "python3:base")
+    node = Node(f"{registry.host}/{base}", progress)
+    node.prepare()
+    made = Deployment(progress, registry, base, node, checkout)
+    if not made.is_applied:
         figures.add("apply until all is ready, s", f"{made.apply():.0f}")
-        yield made
+    yield made
+    left = [item for item in request.session.items if item.nodeid not in progress.get("passed", [])]
+    if all(map(_is_skipped, left)) and not os.environ.get("KEEP"):
+        figures.add("destroy, s", f"{made.destroy():.0f}")
+        node.restore()
+        shutil.rmtree(progress.folder)
 
 
 @pytest.fixture(scope="session")
-def user(deployment: Deployment, tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
+def image(deployment: Deployment) -> str:
+    """A third-party training image: `train` on its own PATH, no entry point, and root as its user."""
+    config = {"Env": ["PATH=/opt/program:/usr/local/bin:/usr/bin:/bin"], "WorkingDir": "/opt/program", "User": "root"}
+    base = os.environ.get("POLYSHARE_TEST_BASE", "python3:base")
+    deployment.registry.push("polyshare/trainer:test", base, {"/opt/program/train": TRAINER.read_bytes()}, config)
+    return f"oci:{deployment.registry.host}/polyshare/trainer:test"
+
+
+@pytest.fixture(scope="session")
+def user(deployment: Deployment) -> Iterator[User]:
     """A user logged in as admin of `acme`, who trusts one of the validators as ledger node."""
     with ExitStack() as opened:
         names = {HOST: f"127.0.0.1:{opened.enter_context(forwarded('service/gateway', 443))}"}
@@ -96,7 +137,8 @@ def user(deployment: Deployment, tmp_path_factory: pytest.TempPathFactory) -> It
             trusting.setenv(variable, str(deployment.certificate))
         rpc = opened.enter_context(forwarded("pod/validator-3", 8545))
         install(names)
-        found = User(tmp_path_factory.mktemp("user"), names)
+        (deployment.home / "user").mkdir(exist_ok=True)
+        found = User(deployment.home / "user", names)
         url = f"https://{HOST}"
         more: list[Any] = ["--organisation", "acme", "--trust-root", str(deployment.secrets / "trust-root.json")]
         found.polyshare("login", "--url", url, "--token", deployment.token(), "--rpc", f"http://127.0.0.1:{rpc}", *more)

@@ -6,6 +6,7 @@ import contextlib
 import ipaddress
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -17,12 +18,21 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from tests.platform import images
-from tests.platform.node import CLASS, Node
+from tests.platform.node import CLASS, GPU_LABEL, Node
+from tests.platform.progress import Progress
 from tests.support.cluster.images import Registry
 from tests.support.cluster.world import get, kubectl, wait
+from tests.support.paths import ROOT
 
 NAMESPACE, JOBS = "polyshare", "polyshare-jobs"
 HOST, RECEIVER = "models.polyshare.test", "receiver.default.svc.cluster.local"
+_PINNED = json.loads((ROOT / "infra/terraform/modules/controllers/releases.json").read_text())
+NEWEST_KNATIVE = int(list(_PINNED["knative"])[-1].split(".")[1])  # the minor version
+_TOLERATIONS = [{"key": "gpu", "operator": "Exists"}]
+_GPU_TYPES = {
+    "any": {"tolerations": _TOLERATIONS},
+    "labelled": {"tolerations": _TOLERATIONS, "node_selector": {GPU_LABEL: "true"}},
+}
 _INGRESSES = {
     "kourier": "kourier-system",
     "istio": "istio-system",
@@ -35,16 +45,45 @@ def has_controllers() -> bool:
     return "services.serving.knative.dev" in kubectl("get", "crd", "-o", "name")
 
 
-class Deployment:
-    """`home` contains the secrets, the variables and the state."""
+def installed_knative() -> int | None:
+    """The minor version in the label of Knative's controller."""
+    label = r"-o=jsonpath={.metadata.labels.app\.kubernetes\.io/version}"
+    found = re.search(r"1\.(\d+)", kubectl("-n", "knative-serving", "get", "deploy", "controller", label, check=False))
+    return int(found[1]) if found else None
 
-    def __init__(self, home: Path, registry: Registry, base: str, node: Node, checkout: Path) -> None:
-        self.home, self.registry, self.node, self._base = home, registry, node, base
+
+class Deployment:
+    """`home` contains the secrets, the variables and the state. It may have those of an earlier run."""
+
+    def __init__(self, progress: Progress, registry: Registry, base: str, node: Node, checkout: Path) -> None:
+        self._progress, self.registry, self.node, self._base = progress, registry, node, base
+        self.home = home = progress.folder
         self.secrets, self.certificate = home / "secrets", home / "tls.crt"
         self._environ = {**os.environ, "TF_DATA_DIR": str(home / "terraform"), "TF_IN_AUTOMATION": "1", "TF_INPUT": "0"}
         self._variables = home / "test.tfvars.json"
-        self._has_controllers = has_controllers()
-        self.use(checkout)
+        self.installs_controllers = progress.get("installs_controllers", not has_controllers())
+        progress.set("installs_controllers", self.installs_controllers)
+        self.use(Path(progress.get("checkout", checkout)))
+        if not progress.get("secrets"):
+            self._create_secrets()
+            progress.set("secrets", True)
+
+    @property
+    def is_applied(self) -> bool:
+        """Whether the cluster has the modules and images of this commit."""
+        return bool(self._progress.get("applied") == _commit())
+
+    def use(self, checkout: Path, images_of: Path | None = None) -> None:
+        """The next apply has the Terraform modules of a checkout, and its images. Publishes those if necessary."""
+        self._checkout = checkout
+        self._progress.set("checkout", str(checkout))
+        source = images_of or checkout
+        name = f"images of {_sources_of_images() if source == ROOT else source}"
+        if self._progress.get(name) is None:
+            self._progress.set(name, images.make(self.registry, self._base, source))
+        self._images = self._progress.get(name)
+
+    def _create_secrets(self) -> None:
         self._secrets("make")
         self._secrets("apply")  # the first thing that is on the cluster
         self.renew_certificate()
@@ -52,11 +91,6 @@ class Deployment:
         for namespace in (NAMESPACE, JOBS):
             login = "--docker-server=registry.polyshare.test", "--docker-username=a", "--docker-password=b"
             kubectl("-n", namespace, "create", "secret", "docker-registry", "login", *login)
-
-    def use(self, checkout: Path) -> None:
-        """Publish the images of a checkout. The next apply has them, and its Terraform modules."""
-        self._checkout = checkout
-        self._variables.write_text(json.dumps(self._describe(images.make(self.registry, self._base, checkout))))
 
     def renew_certificate(self) -> None:
         """Put a new certificate for the address in its Secret."""
@@ -77,15 +111,13 @@ class Deployment:
             api = get("-n", "default", "endpointslice", "kubernetes")
             network["api"] = {"cidr": f"{api['endpoints'][0]['addresses'][0]}/32", "port": api["ports"][0]["port"]}
         controllers = None
-        if self._has_controllers:
+        if not self.installs_controllers:
             theirs = get("-n", "knative-serving", "configmap", "config-network")["data"]
             ingress = theirs.get("ingress-class", theirs.get("ingress.class", "kourier")).partition(".")[0]
             network["callers"] = ["knative-serving", _INGRESSES.get(ingress, ingress)]
         else:
-            controllers = {
-                "small": self.node.is_small,
-                **json.loads(os.environ.get("POLYSHARE_TEST_CONTROLLERS", "{}")),
-            }
+            mirrors = os.environ.get("POLYSHARE_TEST_CONTROLLERS", "{}").replace("{knative}", self._next_knative())
+            controllers = {"small": self.node.is_small, **json.loads(mirrors)}
         return {
             "kubeconfig": os.environ["KUBECONFIG"],
             **made,
@@ -99,16 +131,25 @@ class Deployment:
                 "registries": f"http://{self.registry.host}",
                 "webhook_destinations": RECEIVER,
                 "runner_volumes": CLASS,
-                "gpu_types": json.dumps({"any": {"tolerations": [{"operator": "Exists"}]}}),
+                "gpu_types": json.dumps(_GPU_TYPES),
             },
             "wait_seconds": 1500,
         }
 
-    def apply(self) -> float:
+    def _next_knative(self) -> str:
+        """The version that the next apply should install."""
+        pinned = json.loads((self._checkout / "infra/terraform/modules/controllers/releases.json").read_text())
+        if "serving" in pinned:  # format 4 has one version
+            return str(pinned["serving"]["version"].removeprefix("v").rpartition(".")[0])
+        installed = installed_knative()
+        return f"1.{NEWEST_KNATIVE if installed is None else min(installed + 1, NEWEST_KNATIVE)}"
+
+    def apply(self, *options: str) -> float:
         """Apply the configuration; returns the seconds until everything was ready."""
         self._terraform("init", "-backend=false")
         started = time.monotonic()
-        self._terraform("apply", "-auto-approve", *self._given())
+        self._terraform("apply", "-auto-approve", *self._given(), *options)
+        self._progress.set("applied", _commit())
         return time.monotonic() - started
 
     def is_as_planned(self) -> bool:
@@ -123,6 +164,7 @@ class Deployment:
         return self._secrets("token", "tester", "acme=admin")
 
     def _given(self) -> list[str]:
+        self._variables.write_text(json.dumps(self._describe(self._images)))
         files = (self._variables, self.secrets / "public.auto.tfvars.json")
         return [f"-state={self.home / 'terraform.tfstate'}", *(f"-var-file={file}" for file in files)]
 
@@ -131,6 +173,8 @@ class Deployment:
         done = subprocess.run(
             [*command, "-no-color"], env=self._environ, capture_output=True, text=True, timeout=2400, check=False
         )
+        with (self.home / "terraform.log").open("a") as log:
+            log.write(done.stdout + done.stderr)
         assert done.returncode in expect, f"terraform {arguments[0]}: {done.stdout[-3000:]}\n{done.stderr[-3000:]}"
         return done.returncode
 
@@ -140,6 +184,16 @@ class Deployment:
         return subprocess.run(
             script, env=environ, capture_output=True, text=True, timeout=120, check=True
         ).stdout.strip()
+
+
+def _commit() -> str:
+    return subprocess.check_output(["git", "-C", ROOT, "rev-parse", "HEAD"], text=True).strip()
+
+
+def _sources_of_images() -> str:
+    """Changes with each commit to what the images contain."""
+    paths = [f"HEAD:{path}" for path in ("shared", "functions", "requirements", "infra/images")]
+    return subprocess.check_output(["git", "-C", ROOT, "rev-parse", *paths], text=True)
 
 
 def pods(selector: str, namespace: str = NAMESPACE) -> list[str]:

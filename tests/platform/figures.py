@@ -6,13 +6,17 @@ import json
 import os
 from pathlib import Path
 
+from tests.platform.progress import Progress
+
 
 class Figures:
-    def __init__(self) -> None:
-        self._values: dict[str, str] = {}
+    def __init__(self, progress: Progress) -> None:
+        self._progress = progress
+        self._values: dict[str, str] = progress.get("figures", {})
 
     def add(self, what: str, value: str) -> None:
         self._values[what] = value
+        self._progress.set("figures", self._values)
         print(f"\n{what}: {value}", flush=True)
         if path := os.environ.get("POLYSHARE_TEST_FIGURES"):
             Path(path).write_text(json.dumps(self._values, indent=2) + "\n")

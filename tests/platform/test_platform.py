@@ -28,19 +28,9 @@ from tests.support.cluster.world import get, gpus, kubectl, wait
 from tests.support.machine import s3
 from tests.support.paths import ROOT
 
-TRAINER = ROOT / "tests/support/cluster/trainer.py"
 REGISTRATIONS = 50
 SECONDS = 20.0  # seconds of measurement for each rate
 T = TypeVar("T")
-
-
-@pytest.fixture(scope="module")
-def image(deployment: Deployment) -> str:
-    """A third-party training image: `train` on its own PATH, no entry point, and root as its user."""
-    config = {"Env": ["PATH=/opt/program:/usr/local/bin:/usr/bin:/bin"], "WorkingDir": "/opt/program", "User": "root"}
-    base = os.environ.get("POLYSHARE_TEST_BASE", "python3:base")
-    deployment.registry.push("polyshare/trainer:test", base, {"/opt/program/train": TRAINER.read_bytes()}, config)
-    return f"oci:{deployment.registry.host}/polyshare/trainer:test"
 
 
 def test_second_terraform_plan_is_empty(deployment: Deployment) -> None:
@@ -49,7 +39,7 @@ def test_second_terraform_plan_is_empty(deployment: Deployment) -> None:
 
 def test_dataset_to_verified_onnx(user: User, figures: Figures) -> None:
     """The workflow of the demo."""
-    shutil.copytree(ROOT / "examples/digits", user.home / "digits")
+    shutil.copytree(ROOT / "examples/digits", user.home / "digits", dirs_exist_ok=True)
     started = time.monotonic()
     user.polyshare("dataset", "add", "digits", "--name", "digits", "--meta", "licence=CC BY 4.0")
     wait(lambda: user.status("acme/digits").get("anchored"), 120)
@@ -328,11 +318,14 @@ def test_check_finds_no_damage_from_outside_and_inside(user: User) -> None:
         wait(lambda: client.status(asset).anchored, 120)
     outside = user.on_cluster("check")
     assert outside["objects"] > 0
-    user.verified(asset)  # wakes fetch_asset
-    pod = get("-n", NAMESPACE, "pods", "-l", "serving.knative.dev/service=fetch-asset")["items"][0]["metadata"]["name"]
-    command = "python", "-m", "polyshare.cli", "check", "--json"
-    inside = json.loads(kubectl("-n", NAMESPACE, "exec", pod, "-c", "function", "--", *command))
-    assert (inside["damage"], inside["objects"]) == ([], outside["objects"])
+    kubectl("-n", NAMESPACE, "create", "job", "--from=cronjob/check", "check-1")
+    try:
+        wait(lambda: get("-n", NAMESPACE, "job", "check-1")["status"].get("conditions"), 600)
+        inside = kubectl("-n", NAMESPACE, "logs", "job/check-1")
+    finally:
+        kubectl("-n", NAMESPACE, "delete", "job", "check-1")
+    assert f" {outside['objects']:,} objects" in inside
+    assert "nothing is damaged" in inside
 
 
 def test_the_address_takes_a_renewed_certificate(user: User, deployment: Deployment) -> None:

@@ -1,48 +1,101 @@
-"""`make test-upgrade`: the last release deploys a cluster, and this checkout upgrades it.
+"""`make test-upgrade`: the last release deploys a cluster, and this checkout upgrades it. The tests run in this order.
 
 `make test-platform` does not collect this file, because its own deployment has the same namespaces.
 """
 
 import shutil
+import time
 
 import pytest
 
-from tests.platform.deployment import NAMESPACE
+from tests.platform.deployment import NAMESPACE, NEWEST_KNATIVE, installed_knative
 from tests.support import releases
-from tests.support.cluster.world import kubectl, wait
+from tests.support.cluster.world import get, kubectl, wait
 from tests.support.paths import ROOT
 
 KEPT = ("address", "record", "metadata", "content", "request", "result", "lineage")
 
 
 @pytest.fixture(scope="session")
-def checkout(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("release") / "checkout"
-    shutil.copytree(releases.checkout(releases.RELEASES[max(releases.RELEASES)]), folder, symlinks=True)
-    (folder / ".venv").symlink_to(ROOT / ".venv")
+def checkout(progress):
+    folder = progress.folder / "release"
+    if not folder.exists():
+        shutil.copytree(releases.checkout(releases.RELEASES[max(releases.RELEASES)]), folder, symlinks=True)
+        (folder / ".venv").symlink_to(ROOT / ".venv")
     return folder
 
 
-def test_an_upgrade_keeps_all_assets_and_runs_new_jobs(deployment, user, figures):
+def test_the_release_gets_data(user, progress):
     dataset = user.json("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")["id"]
-    before = {asset: user.verified(asset) for asset in (dataset, *trained(user, "--name", "forest"))}
+    assets = dataset, *trained(user, "--name", "forest")
     user.polyshare("alias", "set", "acme/forest", "production")
+    progress.set("documents", {asset: user.verified(asset) for asset in assets})
     kubectl("-n", NAMESPACE, "delete", "secret", "polyshare-ledger-owner")  # as the guide advises
 
-    deployment.use(ROOT)
-    figures.add("upgrade until all is ready, s", f"{deployment.apply():.0f}")
 
+def test_each_apply_takes_one_step_of_knative(deployment, user, figures):
+    deployment.use(ROOT)
+    while True:
+        before, seconds = installed_knative(), deployment.apply()
+        figures.add(f"upgrade from Knative 1.{before} until all is ready, s", f"{seconds:.0f}")
+        wait(lambda: user.polyshare("list", expect=None).returncode == 0, 120)  # the forwarded port leads to a new pod
+        if not deployment.installs_controllers or installed_knative() == NEWEST_KNATIVE:
+            break
+        assert installed_knative() == before + 1
     assert deployment.is_as_planned()
-    wait(lambda: user.polyshare("list", expect=None).returncode == 0, 120)  # the forwarded port leads to a new pod
-    for asset, document in before.items():
-        shutil.rmtree(user.home / f"fetched-{asset}")
-        after = user.verified(asset)
-        assert {key: after[key] for key in KEPT} == {key: document[key] for key in KEPT}
-    assert user.verified("acme/forest@production")["id"] in before
-    trained(user, "--name", "forest", "--param", "seed=2")
-    assert user.verified("acme/forest")["version"] == 2
+
+
+def test_all_assets_are_kept(user, progress):
+    check_documents(user, progress)
+    assert user.verified("acme/forest@production")["id"] in progress.get("documents")
+
+
+def test_new_jobs_run(user):
+    model, _ = trained(user, "--name", "forest", "--param", "seed=2")
+    assert user.verified("acme/forest")["id"] == model
     assert user.on_cluster("check")["damage"] == []
     assert [finding for finding in user.on_cluster("doctor")["findings"] if not finding["well"]] == []
+
+
+def test_the_modules_of_the_release_refuse_before_any_change(deployment, checkout):
+    deployment.use(checkout)
+    try:
+        with pytest.raises(AssertionError, match="to_roll_back_keep_the_newer_modules"):
+            deployment.apply()
+    finally:
+        deployment.use(ROOT)
+
+
+def test_a_rollback_is_refused_at_once_and_its_way_back_works(deployment, checkout, user, progress, figures):
+    newer = catalogue_image()
+    deployment.use(ROOT, images_of=checkout)
+    started = time.monotonic()
+    with pytest.raises(AssertionError, match="wait_seconds=0"):
+        deployment.apply()
+    figures.add("a rollback is refused after, s", f"{time.monotonic() - started:.0f}")
+    assert catalogue_image() == newer
+
+    deployment.apply("-var", "wait_seconds=0")
+    wait(all_functions_are_current, 900)
+    assert catalogue_image() != newer
+    check_documents(user, progress)
+    trained(user, "--name", "forest", "--param", "seed=3")
+
+
+def check_documents(user, progress):
+    for asset, document in progress.get("documents").items():
+        shutil.rmtree(user.home / f"fetched-{asset}", ignore_errors=True)
+        after = user.verified(asset)
+        assert {key: after[key] for key in KEPT} == {key: document[key] for key in KEPT}
+
+
+def catalogue_image():
+    return get("-n", NAMESPACE, "ksvc", "catalogue")["spec"]["template"]["spec"]["containers"][0]["image"]
+
+
+def all_functions_are_current():
+    statuses = [service["status"] for service in get("-n", NAMESPACE, "ksvc")["items"]]
+    return all(status["latestReadyRevisionName"] == status["latestCreatedRevisionName"] for status in statuses)
 
 
 def trained(user, *options):

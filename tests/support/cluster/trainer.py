@@ -7,6 +7,7 @@ The hyper-parameter `mode` makes it misbehave.
 import glob
 import json
 import os
+import pathlib
 import socket
 import sys
 import time
@@ -70,6 +71,12 @@ def main() -> None:
         data = []
         while True:
             data.append(bytearray(16 << 20))
+    checkpoint = pathlib.Path(PREFIX, "checkpoints/step")
+    is_resumed = checkpoint.exists()
+    if is_resumed:
+        seconds = 0
+    elif mode == "checkpoint":
+        checkpoint.write_text("7")
     end = time.time() + seconds
     while time.time() < end:
         print("epoch at", int(time.time()), flush=True)
@@ -79,6 +86,8 @@ def main() -> None:
         with open(path) as file:
             rows += len(file.readlines())
     model = {"rows": rows, "depth": int(parameters.get("depth", "1")), "hps": json.loads(os.environ["SM_HPS"])}
+    if is_resumed:
+        model["checkpoint"] = checkpoint.read_text()
     with open(os.path.join(os.environ["SM_MODEL_DIR"], "model.json"), "w") as file:
         json.dump(model, file, sort_keys=True)
     if mode == "probe":

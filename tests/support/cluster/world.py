@@ -115,9 +115,9 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def gpus(count: int) -> Iterator[None]:
-    """Have the first node advertise GPUs. Jobs then get room for them, but no devices."""
-    node = get("nodes")["items"][0]["metadata"]["name"]
+def gpus(count: int, node: str = "") -> Iterator[None]:
+    """Have a node, or else the first, advertise GPUs. Jobs then get room for them, but no devices."""
+    node = node or get("nodes")["items"][0]["metadata"]["name"]
     path = "/status/capacity/nvidia.com~1gpu"
 
     def patch(change: dict[str, str]) -> None:

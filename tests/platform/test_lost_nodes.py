@@ -1,0 +1,84 @@
+"""A training keeps its checkpoints when it is cancelled, when its node is drained, and when its node dies."""
+
+import json
+import os
+import subprocess
+import time
+from contextlib import ExitStack
+
+import pytest
+
+from tests.platform.deployment import JOBS
+from tests.platform.node import GPU_LABEL
+from tests.support.cluster.world import get, gpus, kubectl, wait
+
+SPARE, KUBELET = os.environ.get("POLYSHARE_TEST_SPARE_NODE"), os.environ.get("POLYSHARE_TEST_KUBELET")
+needs_spare_node = pytest.mark.skipif(not (SPARE and KUBELET), reason="no spare node: see tests/platform/conftest.py")
+
+
+@pytest.fixture
+def train(user, image):
+    """Starts a training that saves a checkpoint and waits, and returns it then. With a checkpoint, it ends at once."""
+    (user.home / "steps.csv").write_text("1,2\n")
+    dataset = user.json("dataset", "add", "steps.csv")["id"]
+
+    def started(*options):
+        command = "model", "add", "--dataset", dataset, "--image", image, "--no-translate"
+        model = user.json(*command, "--param", 'mode="checkpoint"', "--param", "seconds=3000", *options)["id"]
+        wait(lambda: "epoch at" in user.status(model)["log_tail"], 400, lambda: str(user.status(model)))
+        return model
+
+    return started
+
+
+def check_resumed(user, model, origin):
+    user.finished(model, "trained")
+    assert json.loads((user.home / f"fetched-{model}/model.json").read_bytes())["checkpoint"] == "7"
+    assert origin in json.dumps(user.verified(model)["result"])
+
+
+def offer_gpu(undone, node):
+    kubectl("label", "--overwrite", "node", node, f"{GPU_LABEL}=true")
+    undone.callback(kubectl, "label", "node", node, f"{GPU_LABEL}-")
+    undone.enter_context(gpus(1, node))
+
+
+def test_a_cancelled_training_is_resumed(user, train):
+    model = train()
+    user.polyshare("cancel", model)
+    user.until(model, "failed")
+    wait(lambda: user.status(model).get("result_anchored"), 120)
+    check_resumed(user, user.json("model", "add", "--resume", model, "--no-translate")["id"], model)
+
+
+@needs_spare_node
+def test_a_training_waits_for_the_disk_of_a_drained_node(user, deployment, train, figures):
+    with ExitStack() as undone:
+        undone.enter_context(deployment.node.volumes_of(SPARE, is_shared=False))
+        offer_gpu(undone, SPARE)
+        model = train("--gpus", "1", "--gpu-type", "labelled")
+        undone.callback(kubectl, "uncordon", SPARE)
+        kubectl("drain", SPARE, "--ignore-daemonsets", "--delete-emptydir-data")
+        wait(lambda: "volume with its checkpoints" in user.status(model)["log_tail"], 400)
+        assert user.status(model)["attempt"] == 1
+        kubectl("uncordon", SPARE)
+        back = time.monotonic()
+        check_resumed(user, model, "a lost attempt")
+    figures.add("a drained node is back, until its training has resumed and ended, s", f"{time.monotonic() - back:.0f}")
+
+
+@needs_spare_node
+def test_a_training_leaves_a_dead_node_with_its_checkpoints(user, deployment, train, figures):
+    with ExitStack() as undone:
+        undone.enter_context(deployment.node.volumes_of(SPARE, is_shared=True))
+        offer_gpu(undone, SPARE)
+        model = train("--gpus", "1", "--gpu-type", "labelled")
+        running = get("-n", JOBS, "pods", "--field-selector=status.phase=Running")["items"]
+        assert {pod["spec"]["nodeName"] for pod in running} == {SPARE}, "the steps die with the run"
+        undone.callback(subprocess.run, [KUBELET, "start"], check=True, timeout=120)
+        subprocess.run([KUBELET, "stop"], check=True, timeout=120)
+        lost = time.monotonic()
+        wait(lambda: user.status(model).get("attempt") == 2, 900, lambda: str(user.status(model)))
+        figures.add("a node dies, until the next attempt has the checkpoints, s", f"{time.monotonic() - lost:.0f}")
+        offer_gpu(undone, deployment.node.name)
+        check_resumed(user, model, "a lost attempt")
