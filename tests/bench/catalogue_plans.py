@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import hashlib
+import os
 import re
 import sys
 import time
@@ -20,11 +21,12 @@ import sqlalchemy as sa
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import upgrade
-from polyshare.catalogue.tables import assets, files
-from polyshare.domain.assets import ANONYMOUS, Caller, Role
+from polyshare.catalogue.tables import assets, files, parents
+from polyshare.domain.assets import ANONYMOUS, Caller, Kind, Role
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import Entry, Manifest
+from polyshare.domain.metadata import Metadata
 from polyshare.operations.access import find
 from polyshare.operations.governance.govern import audit_log
 from polyshare.operations.governance.impact import impact
@@ -141,6 +143,17 @@ def explain(engine: sa.Engine, statement: str, values: Any) -> tuple[float, int,
     return float(re.findall(r"Execution Time: ([\d.]+)", plan)[-1]), pages, plan
 
 
+def _with_real_metadata(catalogue: Catalogue) -> str:
+    """A model of `big`. It and its ancestors get the metadata that a lineage reads."""
+    sealed = Metadata.seal({"name": "any"}, os.urandom).to_json()
+    is_model = assets.c.organisation == "big", assets.c.visibility == "organisation", assets.c.kind == Kind.MODEL
+    with catalogue.transaction() as connection:
+        model = connection.scalar(sa.select(assets.c.id).where(*is_model).limit(1))
+        family = (assets.c.id == model) | assets.c.id.in_(sa.select(parents.c.parent).where(parents.c.asset == model))
+        connection.execute(assets.update().where(family).values(metadata=sealed, outcome=None))
+    return str(model)
+
+
 def questions(world: World) -> dict[str, Callable[[], object]]:
     """Name → query, using the real operations."""
     ports = world.ports
@@ -151,6 +164,7 @@ def questions(world: World) -> dict[str, Callable[[], object]]:
         some = connection.execute(mine.offset(1000).limit(1)).one()
         some_file = connection.execute(sa.select(files).where(files.c.asset == some.id)).one()
         begun = connection.scalar(sa.select(assets.c.id).where(assets.c.state == "uploading").limit(1))
+    model = _with_real_metadata(ports.catalogue)
     same = f"sha256:{hashlib.sha256(b'same').hexdigest()}"
     entries = [Entry("a", Digest.parse(some_file.digest, some_file.size)), Entry("b", Digest.parse(same, 1050))]
     now = ports.clock.now()
@@ -173,8 +187,9 @@ def questions(world: World) -> dict[str, Callable[[], object]]:
         "listing, by grants": lambda: listing(ports, partner),
         "listing, anonymous": lambda: listing(ports, ANONYMOUS),
         "listing, by content root": lambda: listing(ports, big, content_root=some.content_root),
-        "listing, text in the name": lambda: listing(ports, big, q="ame77"),
-        "lineage": lambda: lineage(ports, big, some.id),
+        "listing, text in a few names": lambda: listing(ports, big, q="ame7777"),
+        "listing, text in many names of old assets": lambda: listing(ports, big, q="ame77"),
+        "lineage": lambda: lineage(ports, big, model),
         "impact": lambda: impact(ports, big, some.id),
         "blobs already there": read(lambda c: reuse.reusable(c, ports, big, "big", Manifest(tuple(entries)))),
         "freeze: next version of a name": lambda: freeze(ports, begun, [], Contents(bytes(32), 0, 0), {}),
