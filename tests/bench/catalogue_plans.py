@@ -145,7 +145,7 @@ def explain(engine: sa.Engine, statement: str, values: Any) -> tuple[float, int,
 
 def _with_real_metadata(catalogue: Catalogue) -> str:
     """A model of `big`. It and its ancestors get the metadata that a lineage reads."""
-    sealed = Metadata.seal({"name": "any"}, os.urandom).to_json()
+    sealed = Metadata.seal({"organisation": "big", "name": "any", "version": 1}, os.urandom).to_json()
     is_model = assets.c.organisation == "big", assets.c.visibility == "organisation", assets.c.kind == Kind.MODEL
     with catalogue.transaction() as connection:
         model = connection.scalar(sa.select(assets.c.id).where(*is_model).limit(1))
