@@ -198,12 +198,16 @@ def following(command: str) -> None:
 
 def next_page(command: str, *arguments: str | None, **options: object) -> None:
     """Suggest the command for the next page. Arguments and options that are None are left out."""
-    words = [command, *filter(None, arguments)]
+    given = [argument for argument in arguments if argument]
+    looks_like_an_option = any(argument.startswith("-") for argument in given)
+    words = [command] if looks_like_an_option else [command, *given]
     for name, value in options.items():
         values = value if isinstance(value, tuple) else (value,)
         for one in values:
             if one is not None:
                 words += [f"--{name}", str(one)]
+    if looks_like_an_option:
+        words += ["--", *given]
     following(shell.join(["polyshare", *words]))
 
 

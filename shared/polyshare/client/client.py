@@ -521,7 +521,7 @@ class Client:
         """One page of the assets that you can read, newest first.
 
         Args:
-            q: A part of the name.
+            q: A part of the name, optionally after `organisation/`.
             kind: `dataset`, `model`, `imported_model` or `translation`.
             organisation: Only assets of this organisation.
             name: Only versions of this name.

@@ -32,3 +32,10 @@ def test_any_part_of_a_name_is_found(world, monkeypatch, few):
     for text in (*chance.sample(sorted(parts), 40), "AB", "bbbbbbbb", *ODD_TEXTS):
         found = [asset.name for asset in listing(world.ports, ALICE, q=text).assets]
         assert found == [name for name in reversed(names) if text.lower() in name], text
+
+
+def test_a_name_is_found_as_it_is_displayed(world):
+    world.dataset({"a": b"1"}, name="churn", inline=True)
+    for text, count in {"acme/chur": 1, " Acme/Churn@1 ": 1, "acme/": 1, "other/churn": 0, "@": 0, "a'b/c": 0}.items():
+        assert len(listing(world.ports, ALICE, q=text).assets) == count, text
+    assert listing(world.ports, ALICE, q="other/churn", organisation="acme").assets == []

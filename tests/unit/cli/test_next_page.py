@@ -31,6 +31,7 @@ ASSET = {
     [
         'polyshare list "two words" --kind dataset --organisation acme --name iris --limit 1',
         "polyshare list --limit 50",
+        "polyshare list --limit 50 -- -b",
         "polyshare audit --organisation acme --asset acme/iris",
         "polyshare audit",
     ],
@@ -50,4 +51,5 @@ def test_next_page_keeps_the_filters(
     with listening(Handler) as url:
         monkeypatch.setenv("POLYSHARE_URL", f"{url}/{{function}}")
         assert main(shlex.split(command)[1:]) == 0
-    assert capsys.readouterr().out.splitlines()[-1] == f"next  {command} --cursor 7"
+    options, separator, words = command.partition(" -- ")
+    assert capsys.readouterr().out.splitlines()[-1] == f"next  {options} --cursor 7{separator}{words}"

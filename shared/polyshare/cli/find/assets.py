@@ -59,11 +59,11 @@ def list_(
     limit: int,
     cursor: str | None,
 ) -> None:
-    """List the assets that you can read, newest first. WORDS filters them by name."""
+    """List the assets that you can read, newest first. WORDS is a part of a name, or ORG/PART."""
     chosen: dict[str, Any] = {"kind": kind, "organisation": organisation, "name": name, "where": where, "sort": sort}
     chosen |= {"show": show, "sha256": sha256, "limit": limit}
     with out.client() as client:
-        found = client.list(q=words, cursor=cursor, **chosen)
+        found = client.list(q=words or None, cursor=cursor, **chosen)
 
     def print_text() -> None:
         if not found.assets:

@@ -59,6 +59,7 @@ def listing(
 ) -> Listing:
     """A page of the assets readable by the caller, newest first; erased ones only for their registrant.
 
+    `q` is a part of a name, optionally after `organisation/`.
     `where` has conditions on metadata, such as accuracy>0.9. `sort` is the name of a number: the largest comes first,
     or with the suffix :asc the smallest. Only the first page is sorted. `show` names further fields of the answer.
     `sha256` is that of a file, in hexadecimal. Only a search by metadata or content finds the examples of translations.
@@ -67,6 +68,9 @@ def listing(
     now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
     by, is_ascending = _read_sort(sort, cursor)
     filters = _named(kind, organisation, name) | _with_content(sha256, content_root)
+    owner, part_of_name = _read_words(q)
+    if owner and filters.setdefault("organisation", owner) != owner:
+        return Listing([], None)
     conditions = tuple(condition for text in where for condition in read_conditions(text))
     if cursor:
         filters["before_time"], filters["before_id"] = _read_cursor(cursor)
@@ -77,8 +81,8 @@ def listing(
     field_names += show
 
     with ports.catalogue.reading() as connection:
-        if q:
-            filters |= _with_text(connection, q[:100].lower())  # names are in lower case
+        if part_of_name:
+            filters |= _with_text(connection, part_of_name)
         wanted = Search(conditions, by, is_ascending, view, with_own_erased=not is_search, count=size + 1)
         rows = select_page(connection, caller, now, wanted, filters)
         page = standing(connection, caller, rows[:size])
@@ -119,6 +123,12 @@ def _with_content(sha256: str, content_root: bytes | None) -> dict[str, object]:
     if content_root is not None:
         filters["content_root"] = content_root
     return filters
+
+
+def _read_words(text: str) -> tuple[str, str]:
+    """The organisation, or "", and the part of a name in a search such as `acme/chur` or `acme/churn@2`."""
+    organisation, _, name = text[:100].strip().lower().rpartition("/")  # names are in lower case
+    return organisation, name.partition("@")[0] or name
 
 
 def _with_text(connection: sa.Connection, text: str) -> dict[str, object]:

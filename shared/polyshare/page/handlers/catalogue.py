@@ -131,8 +131,7 @@ def _search(call: Call, text: str, query: HomeQuery) -> api.Listing:
         return found if found.assets else listing(call.ports, call.caller, content_root=bytes.fromhex(digest), **common)
     if re.search("[<>=]", text):  # no name has these
         return listing(call.ports, call.caller, where=[text], **common)
-    organisation, _, name = text.rpartition("/")
-    return listing(call.ports, call.caller, q=name, organisation=organisation, **common)
+    return listing(call.ports, call.caller, q=text, **common)
 
 
 def _columns(listed: Sequence[api.Listed], known: Mapping[str, Summary]) -> list[str]:
