@@ -245,7 +245,7 @@ KUBECTL := $(shell awk '/terraform-provider-kubectl/ { print substr($$2, 2) }' t
 	@mkdir -p .make
 	@for tool in go gcc; do command -v $$tool >/dev/null || { echo "$$tool is missing: GoQuorum, the node of the test network, is built with go (1.21 or newer) and gcc"; exit 1; }; done
 	@echo "building GoQuorum"
-	@cd tests/qbft && go build -trimpath -ldflags='-s -w -checklinkname=0' -o $(CURDIR)/$@.part github.com/ethereum/go-ethereum/cmd/geth
+	@cd tests/qbft && CGO_ENABLED=1 CC=gcc go build -trimpath -ldflags='-s -w -checklinkname=0' -o $(CURDIR)/$@.part github.com/ethereum/go-ethereum/cmd/geth
 	@mv $@.part $@
 
 .make/witness/litewitness:
