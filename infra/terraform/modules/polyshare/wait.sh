@@ -23,7 +23,7 @@ is_met() {  # is_met SECONDS CONDITION OBJECT…: after the deadline, it ends th
 }
 
 refuse_rollback() {  # refuse_rollback JOB: ends the script if this is the migration of an earlier release
-  case $1 in */migrate-*) ;; *) return ;; esac
+  case $1 in */migrate-*) ;; *) return 0 ;; esac
   # All releases use these words, and one exit code for every failure.
   refusal=$(k logs "$1" --tail=5 --pod-running-timeout=5s 2>/dev/null | grep 'this release knows revisions up to') || return 0
   echo "These images are older than the database ($refusal)." >&2
