@@ -31,6 +31,8 @@ EXPECTED = (  # patterns for the start of a reason
     "no container engine works|no static busybox",
     # The scheduled workflow installs these.
     "litewitness is not built|Azurite is not here|Keycloak is not here",
+    # No package source has this program.
+    "POLYSHARE_TEST_NEWER_GETH is not set",
 )
 Report = TypeVar("Report", pytest.TestReport, pytest.CollectReport)
 
