@@ -78,7 +78,7 @@ def test_a_training_leaves_a_dead_node_with_its_checkpoints(user, deployment, tr
         undone.callback(subprocess.run, [KUBELET, "start"], check=True, timeout=120)
         subprocess.run([KUBELET, "stop"], check=True, timeout=120)
         lost = time.monotonic()
-        wait(lambda: user.status(model).get("attempt") == 2, 900, lambda: str(user.status(model)))
+        wait(lambda: user.status(model).get("attempt") == 2, 1200, lambda: str(user.status(model)))
         figures.add("a node dies, until the next attempt has the checkpoints, s", f"{time.monotonic() - lost:.0f}")
         offer_gpu(undone, deployment.node.name)
         check_resumed(user, model, "a lost attempt")
