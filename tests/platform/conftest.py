@@ -109,7 +109,8 @@ def deployment(
     node.prepare()
     made = Deployment(progress, registry, base, node, checkout)
     if not made.is_applied:
-        figures.add("apply until all is ready, s", f"{made.apply():.0f}")
+        what = "apply again" if progress.get("applied") else "apply"
+        figures.add(f"{what} until all is ready, s", f"{made.apply():.0f}")
     yield made
     left = [item for item in request.session.items if item.nodeid not in progress.get("passed", [])]
     if all(map(_is_skipped, left)) and not os.environ.get("KEEP"):
