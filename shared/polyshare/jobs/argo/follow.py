@@ -184,10 +184,11 @@ class _Watch:
             return False
         if any(reason in problem.text for reason in _PERMANENT):
             return True
-        may_fit = self.has_fitted or _CORDONED in problem.text or not _TOO_LARGE.search(problem.text)
-        if pod is None or may_fit or self.seconds() <= _GROWTH:
-            return self.seconds() > self.patience
-        return not any(_event(self.api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
+        node_may_return = self.has_fitted or _CORDONED in problem.text
+        is_too_large = not node_may_return and _TOO_LARGE.search(problem.text)
+        if pod is not None and is_too_large and self.seconds() > _GROWTH:
+            return not any(_event(self.api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
+        return self.seconds() > self.patience
 
 
 def end_lost_run(api: KubernetesApi, name: str, seconds: float) -> None:
