@@ -26,7 +26,7 @@ GAPS = (
     "system calls are filtered by the node's default profile, which may allow io_setup: all pods share its contexts",
 )
 # Autoscalers would otherwise evict a run to save its node. The workflow templates give the steps the same annotations.
-KEEP_NODE = {"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
+_KEEP_NODE = {"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
 _SHM = "/dev/shm"  # noqa: S108
 _LEAST_GRACE = 5  # seconds between SIGTERM and SIGKILL
 _LONGEST = 14 * 86_400  # seconds, as in the workflow templates; the step `follow` enforces the run's own limit
@@ -111,7 +111,7 @@ def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str,
         "spec": {
             "backoffLimit": 0,
             "activeDeadlineSeconds": _LONGEST,
-            "template": {"metadata": {"labels": labels, "annotations": KEEP_NODE}, "spec": spec},
+            "template": {"metadata": {"labels": labels, "annotations": _KEEP_NODE}, "spec": spec},
         },
     }
 
