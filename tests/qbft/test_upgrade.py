@@ -1,4 +1,4 @@
-"""A chain of the built GoQuorum goes on with a newer one, whose path is POLYSHARE_TEST_NEWER_GETH."""
+"""The validators upgrade GoQuorum, and keep their chain. POLYSHARE_TEST_NEWER_GETH is the newer program."""
 
 import json
 import os
