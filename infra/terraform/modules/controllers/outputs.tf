@@ -3,11 +3,6 @@ output "callers" {
   value       = toset(["knative-serving", "knative-ingress"])
 }
 
-output "knative" {
-  description = "The version of Knative that this apply installs, such as 1.23."
-  value       = "1.${local.knative}"
-}
-
 output "manifests" {
   description = "All applied manifests, by kind, namespace and name."
   value       = local.manifests
