@@ -22,10 +22,9 @@ locals {
   newest  = max(local.pinned_minors...)
   knative = try(max(local.possible...), local.newest)
 
-  next_step = local.cluster == null ? "set kubeconfig" : try(
-    local.kubernetes_needed[local.knative + 1] <= local.kubernetes ? "apply again" : "upgrade Kubernetes to 1.${local.kubernetes_needed[local.knative + 1]}, and apply again",
-    "",
-  )
+  next_needs   = lookup(local.kubernetes_needed, local.knative + 1, 0)
+  upgrade_step = try(local.next_needs > local.kubernetes, false) ? "upgrade Kubernetes to 1.${local.next_needs}, and apply again" : "apply again"
+  next_step    = local.cluster == null ? "set kubeconfig" : local.upgrade_step
 }
 
 check "knative" {
