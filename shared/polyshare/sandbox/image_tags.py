@@ -82,6 +82,8 @@ def check_host(image: str, registries: Iterable[str], permitted: Destinations) -
     """Raises Invalid if a container engine must not pull an image, because its registry is inside our network.
 
     The engine chooses among the addresses, so all must be permitted. It may have a proxy for names unknown here.
+    This does not confine the pull: the engine resolves the name again and follows redirects, and a kubelet's pull is
+    not checked. For that, the operator restricts the registries in the engine's configuration, or uses a firewall.
     """
     host = _split(image)[0]
     if host == _HUB or _listed(host, registries):
