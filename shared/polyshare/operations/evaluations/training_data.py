@@ -1,4 +1,8 @@
-"""The datasets that an evaluated model has learnt from. The evaluation's job compares their rows with its own."""
+"""The datasets that an evaluated model has learnt from. The evaluation's job compares their rows with its own.
+
+Fingerprints that a training stored would be cheaper, but the model's readers could test guesses about its data with
+them.
+"""
 
 from __future__ import annotations
 
