@@ -9,6 +9,13 @@
 #   build.sh uv:sklearn registry.example.org/polyshare/env-    # a prefix: the name and the environment's digest follow
 #   build.sh base registry.example.org/polyshare/base:1        # prints a value for BASE
 #
+# The Containerfile describes the images. Those of the functions run as user 65532, support a read-only root, and need a
+# writable /tmp. They have no shell or pip: to run another program, pass its module, as in `polyshare.catalogue upgrade`.
+# The base lacks Python's modules tkinter, dbm.gnu, nis, lib2to3 and ensurepip. Its file /packages lists Debian's packages.
+#
+# Needs podman 4.3, buildah 1.28, or docker with buildx, and builds for this machine's processor. To pull no image at all,
+# see debian-base.sh. UV_NO_CACHE=1 saves 5 GB of disk for uv:torch.
+#
 # The same sources and the same base give the same digest. Variables:
 #   BASE        the base image, by digest (the Containerfile says what it must have) [a new one, from Debian's newest packages]
 #   DEBIAN      the image of Debian 12 that downloads those packages [docker.io/library/debian:12-slim]

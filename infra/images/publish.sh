@@ -7,6 +7,15 @@
 #
 # The servers' images are copied from their makers, so that the cluster pulls from one registry. A variable names another
 # source, or "" for none: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
+# A release on GitHub has this script's output as images.tfvars.json, which you can use instead of building the images.
+#
+# To get Debian's newer security fixes, build again, without BASE or with a new one:
+#   1. Run this script, and apply Terraform with the new digests.
+#   2. Run `build.sh uv:NAME PREFIX/env-` for each published environment, including the translators and uv:gate, because
+#      their tags don't depend on the base. The image registry must allow a tag to be replaced.
+#   3. Remove the old images of the environments from the nodes (`crictl rmi`), or replace the nodes. A node doesn't pull
+#      a tag that it already has.
+#   4. If you use the image `serve`, which this script doesn't build, build it again, and put its digest into your Services.
 set -euo pipefail
 prefix=${1:?a prefix, such as registry.example.org/polyshare}
 shift
