@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
 from pathlib import Path
 
@@ -31,7 +32,10 @@ HARMLESS = {"weed_master": b"<title>SeaweedFS"}
 def test_ports_reject_cross_site_requests(stack: Machine) -> None:
     supervisor = stack.supervisor()
     assert supervisor is not None
-    sockets = [found for each in supervisor.children(recursive=True) for found in each.net_connections("tcp")]
+    sockets = []
+    for process in supervisor.children(recursive=True):
+        with contextlib.suppress(psutil.NoSuchProcess):  # a job of an earlier test has just ended
+            sockets += process.net_connections("tcp")
     open_ports = {found.laddr.port for found in sockets if found.status == psutil.CONN_LISTEN}
     names = {port: name for name, port in stack.state["ports"].items()}
     assert open_ports == set(names), "a port that the stack does not know of"
