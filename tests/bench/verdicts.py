@@ -9,7 +9,7 @@ import operator
 from pathlib import Path
 from typing import NamedTuple
 
-RECORDED = Path(__file__).with_name("recorded.json")  # by benchmark and row: the `figure`, and the `cause` of a miss
+RECORDED = Path(__file__).with_name("recorded.json")  # by benchmark and row: its figures, and the `cause` of a miss
 NOISE = 1.3  # the factor by which a ratio may be worse than the recorded one
 _COMPARE = {"<=": operator.le, "<": operator.lt, ">=": operator.ge}
 
@@ -31,7 +31,7 @@ def verdict(row, recorded):
     goal = _goal_of(row)
     if goal is None:
         return Verdict("")
-    before = recorded.get("figure") if goal.is_ratio else None
+    before = recorded.get("ratio") if goal.is_ratio else None
     if before is not None and _is_worse(goal, before):
         return Verdict(f"WORSE than the recorded {before}", fails=True)
     if goal.is_met:
@@ -51,10 +51,17 @@ def entries_of(rows, earlier):
     """The record of one benchmark. A goal that is still missed keeps its cause."""
     entries = {}
     for row in rows:
-        if goal := _goal_of(row):
-            kept = {} if goal.is_met else earlier.get(row["what"], {})
-            entries[row["what"]] = kept | {"figure": goal.figure}
+        entry = {name: value for name, value in row.items() if name != "what"}
+        cause = earlier.get(row["what"], {}).get("cause")
+        if cause and is_missed(row):
+            entry["cause"] = cause
+        entries[row["what"]] = entry
     return entries
+
+
+def is_missed(row):
+    goal = _goal_of(row)
+    return goal is not None and not goal.is_met
 
 
 def write_record(record):

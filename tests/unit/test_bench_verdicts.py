@@ -6,24 +6,24 @@ from tests.bench.__main__ import BENCHES
 from tests.bench.measure import row
 from tests.bench.verdicts import entries_of, read_record, verdict
 
-OPEN = {"figure": 2.0, "cause": "it syncs twice"}
+OPEN = {"ratio": 2.0, "cause": "it syncs twice"}
 
 
 @pytest.mark.parametrize(
     ("ours", "goal", "recorded", "text", "fails"),
     [
         (1.4, "<= 1.5", {}, "met", False),
-        (1.4, "<= 1.5", {"figure": 1.0}, "WORSE than the recorded 1.0", True),
-        (1.6, "<= 1.5", {"figure": 1.4}, "missed, but within the noise of the recorded 1.4", False),
+        (1.4, "<= 1.5", {"ratio": 1.0}, "WORSE than the recorded 1.0", True),
+        (1.6, "<= 1.5", {"ratio": 1.4}, "missed, but within the noise of the recorded 1.4", False),
         (1.6, "<= 1.5", {}, "MISSED without a recorded cause", True),
-        (2.0, "<= 1.5", {"figure": 2.0}, "MISSED without a recorded cause", True),
+        (2.0, "<= 1.5", {"ratio": 2.0}, "MISSED without a recorded cause", True),
         (2.2, "<= 1.5", OPEN, "open: it syncs twice", False),
         (2.7, "<= 1.5", OPEN, "WORSE than the recorded 2.0", True),
         (1.5, ">= 5", OPEN, "WORSE than the recorded 2.0", True),
         (4.0, ">= 5", OPEN, "open: it syncs twice", False),
-        (0, "ours <= 0", {"figure": 0}, "met", False),
-        (0.07, "ours <= 0.3", {"figure": 0.03}, "met", False),
-        (0.4, "ours <= 0.3", {"figure": 0.29}, "MISSED without a recorded cause", True),
+        (0, "ours <= 0", {"ratio": 0}, "met", False),
+        (0.07, "ours <= 0.3", {"ratio": 0.03}, "met", False),
+        (0.4, "ours <= 0.3", {"ratio": 0.29}, "MISSED without a recorded cause", True),
         (9.0, "reported", {}, "", False),
     ],
 )
@@ -34,7 +34,8 @@ def test_verdict(ours, goal, recorded, text, fails):
 def test_record_keeps_the_cause_only_of_an_open_goal():
     rows = [row("open", 1.8, 1, "<= 1.5"), row("met", 1.2, 1, "<= 1.5"), row("no goal", 1, 1, "reported")]
     entries = entries_of(rows, {"open": OPEN, "met": OPEN})
-    assert entries == {"open": {"figure": 1.8, "cause": "it syncs twice"}, "met": {"figure": 1.2}}
+    assert entries["open"] == {"ours": 1.8, "peer": 1, "ratio": 1.8, "goal": "<= 1.5", "cause": "it syncs twice"}
+    assert "cause" not in entries["met"]
 
 
 def test_record_has_only_benchmarks_that_exist():
