@@ -140,6 +140,9 @@ test-upgrade: setup-dev .make/geth-quorum  ## as test-platform, but the last rel
 test-images: setup-dev  ## build the image of each environment, and run a job in it (needs podman; TESTS="-k …" selects some)
 	$(BIN)/pytest -rs --timeout 3600 tests/images $(TESTS)
 
+test-release: setup-dev  ## all suites that CI leaves out; resumes, and lists those that passed on this commit (SUITES=… selects some, SUITES=--status only lists)
+	$(BIN)/python -m tests.suites $(SUITES)
+
 generate: setup-dev contracts  ## write all derived files: references, OpenAPI, schema, triggers, verifier, matrix, verdicts, ABI and gas
 	cd shared/polyshare/verify/javascript && $(NPM) ci --no-audit --no-fund --loglevel=error && node build.mjs
 	$(BIN)/python -m tools.generate
@@ -283,4 +286,4 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 -include contracts/contracts.mk
 .PHONY: help setup setup-dev demo demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
   compile-tests test-exhaustive test-translation test-tables test-terraform test-simulation test-guarantees test-faults test-qbft test-witness test-keycloak test-podman \
-  test-inboxes test-arm64 test-windows test-windows-quick test-cluster test-platform test-upgrade test-images
+  test-inboxes test-arm64 test-windows test-windows-quick test-cluster test-platform test-upgrade test-images test-release

@@ -19,6 +19,7 @@ import pytest
 
 from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
+from tests.suites import resume
 from tests.support import job_platform, postgres_server, quick_catalogues
 from tests.support.machine import Machine
 from tests.support.paths import BIN, CACHE
@@ -64,6 +65,7 @@ def slow() -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if SEED:
         config.option.hypothesis_seed = SEED
+    resume.register(config)
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:

@@ -1,0 +1,34 @@
+"""The suites that CI leaves out. Each is a list of steps, and a step is the arguments of a call of `make`."""
+
+from tests.bench.__main__ import BENCHES
+
+# Other suites run these tests.
+_ELSEWHERE = (
+    "tests/translation",
+    "tests/windows",
+    "tests/e2e/test_keycloak.py",
+    "tests/ports/test_sandbox_container.py",
+)
+_IGNORED = " ".join(f"--ignore={path}" for path in _ELSEWHERE)
+
+SUITES = {
+    "witness": [["test-witness"]],
+    "inboxes": [["test-inboxes"]],
+    "keycloak": [["test-keycloak"]],
+    "podman": [["test-podman"]],
+    "contracts": [["test-contracts"]],
+    "qbft": [["test-qbft"]],
+    "arm64": [["test-arm64"]],
+    "windows": [["test-windows"]],
+    "exhaustive": [["test-exhaustive", f"TESTS={_IGNORED}"]],
+    "translation": [["test-translation"]],
+    "images": [["images"], ["test-images"]],
+    "tables": [["test-tables"]],
+    "simulation": [["test-simulation"]],
+    "faults": [["test-faults"]],
+    "guarantees": [["test-guarantees"]],
+    "benchmarks": [["bench", f"BENCH={name}"] for name in BENCHES],
+    "platform": [["test-platform"]],
+    "upgrade": [["test-upgrade"]],
+    "cluster": [["test-cluster"]],
+}
