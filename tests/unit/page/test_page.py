@@ -47,6 +47,21 @@ def send(http: HttpWorld, path: str, caller: Caller = ALICE, headers: Mapping[st
     return http.call("page", "POST", path, urlencode(form).encode(), caller=caller, headers={**HTML, **kind, **headers})
 
 
+def test_card_of_a_trained_model_has_its_data_and_parameters(http: HttpWorld) -> None:
+    dataset = http.world.dataset(name="digits", visibility="private")
+    model = http.world.model(dataset.id, name="forest", parameters={"depth": EVIL}, visibility="organisation")
+    http.world.settle()
+    card = tab(http, model.id, "card").partition("<h2>Record</h2>")[0]
+    assert f'/assets/{dataset.id}">acme/digits@1</a>' in card
+    assert '<th scope="row">depth</th><td>&lt;script&gt;' in card
+    assert "It has no card" not in card
+
+    for_a_colleague = tab(http, model.id, "card", READER)
+    assert "an asset that you can't read" in for_a_colleague
+    assert dataset.id not in for_a_colleague
+    assert "digits" not in for_a_colleague
+
+
 def test_assets_are_found_by_name_hash_address_and_metadata(http: HttpWorld) -> None:
     dataset = http.world.dataset(name="digits", metadata={"licence": "MIT", "source": "openml.org/d/28"})
     other = http.world.dataset({"other": b"1"}, name="letters")

@@ -68,7 +68,7 @@ def asset(call: Call[None, AssetQuery]) -> Answer:
     if document is not None:
         values |= _registered(call, status, document)
         if "card" in shown:
-            values |= _card(call, document)
+            values |= _card(call, status, document)
         if "onnx" in shown:
             values |= _onnx(call, document, values["translation"])
         if tab == "scores":
@@ -148,10 +148,12 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
     }
 
 
-def _card(call: Call, document: api.AssetDocument) -> dict[str, Any]:
+def _card(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
     preview = sections.preview(call.ports, call.caller, document)
     if preview.card or preview.table:
         note_read(call.ports, call.caller, document.id)
+    if status.kind == "model" and not preview.card:
+        return {"preview": preview, "sources": sections.sources(document), **_scores(call, status)}
     return {"preview": preview}
 
 
