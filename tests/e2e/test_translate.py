@@ -85,7 +85,7 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, quiet: 
     folder = tmp_path / "fetched"
     stack.polyshare("fetch", quiet["id"], "-o", str(folder))
     model = stack.json("model", "import", str(next(folder.rglob("*.skops"))))
-    assert "has no translation to ONNX yet" in stack.polyshare("run", model["id"], expect=1).stderr
+    assert "has no ONNX translation yet" in stack.polyshare("run", model["id"], expect=1).stderr
     alone = stack.json("translate", model["id"], "--wait")
     (tmp_path / "rows.csv").write_text("a,b\n" + "".join(f"{i},{i % 5}\n" for i in range(40)))
     known = stack.json("translate", model["id"], "--example", str(tmp_path / "rows.csv"), "--wait")

@@ -26,6 +26,7 @@ from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
 from polyshare.client.paging import entries
 from polyshare.client.profile import Profile
+from polyshare.client.untranslated import why_untranslated
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
@@ -724,7 +725,7 @@ class Client:
 
         document = self.translation(ref) or self.checked_document(ref)
         if document.kind != "translation":  # a model can contain any file
-            raise Conflict(f"{ref} has no translation: polyshare translate {ref} --wait")
+            raise Conflict(why_untranslated(document, ref))
         with self.open(document, "certificate.json") as file:
             return decode(file.read())
 

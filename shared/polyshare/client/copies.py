@@ -13,6 +13,7 @@ from polyshare.client import queries, reading
 from polyshare.client.connection import Connection
 from polyshare.client.proofs import documents
 from polyshare.client.proofs.ledger import proof_source, trusted
+from polyshare.client.untranslated import why_untranslated
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, reference_of
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
@@ -170,12 +171,12 @@ class CopiedRegistry:
         """A model's translation, or the document itself if it is one. Raises Invalid, Conflict or Revoked."""
         name = identify(document)[0]
         if document.kind == Kind.DATASET.label:
-            raise Invalid(f"{name} is a dataset, not a model")
+            raise Invalid(why_untranslated(document, name))
         if document.kind == Kind.TRANSLATION.label:
             return document
         found = reading.translation_of(self.connection, document)
         if found is None or not queries.status(self.connection, found.id).finished:
-            raise Conflict(f"{name} has no ONNX translation yet: run polyshare translate {name} --wait")
+            raise Conflict(why_untranslated(document, name))
         if found.revoked is not None:
             revocation = Revocation(f"the translation of {name}", found.revoked.reason)
             self.policy.refuse(revocation.name, {found.address: revocation}, {})

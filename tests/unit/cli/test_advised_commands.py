@@ -40,6 +40,7 @@ MODULES = (
     "client/proofs/*.py",
     "client/trust/audit.py",
     "client/trust/rewrite.py",
+    "client/untranslated.py",
     "cli/use/audit_ledger.py",
     "cli/use/trust*.py",
     "verify/proof.py",
@@ -358,6 +359,20 @@ def test_model_without_a_translation(late, polyshare):
     follower = follower_of(late.home / "copies", ref="acme/plain@1")
     polyshare(*advised(polled(follower)))
     assert polled(follower) == "acme/plain@1"
+
+
+@covers("failed, so it has no ONNX translation")
+@pytest.mark.parametrize("command", ["run {} --input a.csv", "fetch {} --onnx", "conform {}", "translate {}", "follow"])
+def test_failed_training(late, polyshare, command):
+    late.world.model("acme/parcels@1", name="broken", parameters={"fail": "no such column"})
+    late.world.settle()
+    (late.home / "a.csv").write_text("a\n1\n")
+    if command == "follow":
+        refusal = polled(follower_of(late.home / "copies", ref="acme/broken@1"))
+    else:
+        refusal = polyshare(command.format("acme/broken@1"), expect=1)
+    assert "polyshare translate" not in refusal
+    assert "no such column" in polyshare(*advised(refusal), expect=1)
 
 
 @covers("has no ONNX translation: get it with")

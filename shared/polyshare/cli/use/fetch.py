@@ -11,6 +11,7 @@ from polyshare.advice import shell
 from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
+from polyshare.client.untranslated import why_untranslated
 from polyshare.errors import Conflict
 
 if TYPE_CHECKING:
@@ -99,5 +100,5 @@ def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument
     document = client.checked_document(ref, max_age=max_age)
     translation = document if document.kind == "translation" else client.translation(document)
     if translation is None:
-        raise Conflict(f"{ref} has no ONNX translation: run polyshare translate {ref} --wait")
+        raise Conflict(why_untranslated(document, ref))
     return translation

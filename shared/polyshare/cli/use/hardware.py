@@ -21,6 +21,7 @@ from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
 from polyshare.cli.use.trust_root import pinned
+from polyshare.client.untranslated import why_untranslated
 from polyshare.data.report import Line
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
@@ -191,7 +192,7 @@ def conform(out: Output, model: str, attest: AttestOptions, target: Target, limi
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
         document = client.translation(model) or client.document(model)
         if document.kind != "translation":  # only the platform's certificates count
-            raise Invalid(f"{model} has no translation: polyshare translate {model} --wait")
+            raise Invalid(why_untranslated(document, model))
         translation, dataset = Path(folder, "translation"), Path(folder, "dataset")
         client.fetch(document, translation, progress=out.progress)
         source = _dataset_of(document)
@@ -222,7 +223,7 @@ def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument
         if no_sandbox or is_repository or len(_onnx_files(document)) != 1:
             document = client.translation(document) or document
         if document.kind != "translation" and len(_onnx_files(document)) != 1:
-            raise Invalid(f"{ref} has no translation to ONNX yet: run polyshare translate {ref} --wait")
+            raise Invalid(why_untranslated(document, ref))
     if document.kind == "translation" and document.state not in COMPLETE:
         raise Invalid(f"the translation of {ref} is not ready ({document.state}): see polyshare status {document.id}")
     if len(_onnx_files(document)) != 1:

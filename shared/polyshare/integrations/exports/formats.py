@@ -21,6 +21,7 @@ import yaml
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.client import Client
+from polyshare.client.untranslated import why_untranslated
 from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card, field_name
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
@@ -238,7 +239,7 @@ def _translated(client: Client, ref: str) -> tuple[AssetDocument, str]:
     """The translation of a model, or `ref` itself if it is one, and the model's name."""
     document = client.translation(ref) or client.checked_document(ref)
     if document.kind != "translation" or document.result is None:
-        raise Conflict(f"{ref} has no ONNX translation: polyshare translate {ref} --wait")
+        raise Conflict(why_untranslated(document, ref))
     document.refuse_revoked(ref)
     model = next((one for one in document.lineage[1:] if one.kind != "dataset"), None)
     return document, (model.name if model else None) or "model"

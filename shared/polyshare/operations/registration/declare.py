@@ -225,5 +225,5 @@ def usable_parent(
     if parent.revoked is not None and not allow_revoked:
         raise Conflict(f"{reference} is revoked ({parent.revocation_reason}): use another, or set allow_revoked")
     if parent.state == State.FAILED and not allow_failed:
-        raise Conflict(f"{reference} is {parent.state}: it can be used when it is registered")
+        raise Conflict(f"{reference} failed, so it can't be used. For the cause, run polyshare status {reference}")
     return parent

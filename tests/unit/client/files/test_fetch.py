@@ -328,7 +328,7 @@ def test_only_a_translation_has_a_certificate(registry: Any, client: Client, tmp
     registry.documents[world.model.id] = msgspec.to_builtins(world.proven(world.model))
     pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
     wary = Client(replace(client.profile, ledger=pinned))
-    with wary, pytest.raises(errors.Conflict, match="has no translation: polyshare translate"):
+    with wary, pytest.raises(errors.Conflict, match="has no ONNX translation yet: run polyshare translate"):
         wary.certificate(world.model.id)
 
 

@@ -15,6 +15,7 @@ from mlflow.store.artifact.artifact_repo import ArtifactRepository
 
 from polyshare.api import AssetDocument
 from polyshare.client import Client
+from polyshare.client.untranslated import why_untranslated
 from polyshare.data.options import PARAMETERS
 from polyshare.domain.assets import COMPLETE, split_path
 from polyshare.integrations.mlflow.destination import Destination
@@ -93,7 +94,7 @@ class _Loadable:
     def _open_translation(self, model: AssetDocument) -> None:
         document = self._client.translation(model)
         if document is None or document.state not in COMPLETE:
-            _log.warning("%s has no MLmodel and no ONNX translation: polyshare translate %s", *2 * [self._reference])
+            _log.warning("there is no MLmodel, and %s", why_untranslated(model, self._reference))
             return
         self._open(document)
 
