@@ -196,7 +196,7 @@ def _functions(layout: Layout) -> Iterator[Finding]:
 
 def _store(layout: Layout) -> Iterator[Finding]:
     settings = Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})
-    advice = f"free disk space; then see {layout.log / 'store.log'}" if settings.s3_folder else "see docs/stores.md"
+    advice = f"free disk space; then see {layout.log / 'store.log'}" if settings.s3_folder else "see docs/deploy.md"
     try:
         check_store(settings)
         yield Finding("object store", True, f"{settings.s3_endpoint} reads and writes")
@@ -240,7 +240,7 @@ def _database(layout: Layout) -> Iterator[Finding]:
         return
     advice = f"rebuild it: polyshare down, then polyshare rebuild --data {layout.data}"
     if is_own:
-        advice = "check that PostgreSQL runs; if its data are lost, rebuild the database: see docs/operate.md"
+        advice = "check that PostgreSQL runs; if its data are lost, restore it from your backup: see docs/server.md"
     embedded = f"sqlite:///file:{layout.database}?mode=ro&uri=true"
     engine = make_engine(settings["database"] if is_own else embedded, pool=1)
     try:
