@@ -6,7 +6,7 @@ contracts: .make/node  ## compile the contracts and update derived files (ABI an
 	FOUNDRY_PROFILE=quick WRITE_VECTORS=true $(FORGE) test --match-contract VectorsTest
 	$(MAKE) gas
 
-gas: .make/node  ## measure gas; update the snapshot and the table in docs/gas.md
+gas: .make/node  ## measure gas; update the snapshot and the table in contracts/README.md
 	FOUNDRY_PROFILE=quick $(FORGE) test --isolate --match-contract GasTest
 	$(BIN)/python contracts/tools/gas_table.py
 

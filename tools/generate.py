@@ -9,7 +9,7 @@ from polyshare.events import ROUTES
 from polyshare.translation import certificate
 from tests.support import verdicts
 from tests.support.paths import ROOT
-from tools import openapi, proof_schema, references, translation_matrix
+from tools import benchmarks, openapi, proof_schema, references, translation_matrix
 
 
 def main() -> None:
@@ -20,6 +20,7 @@ def main() -> None:
     _write_json(verdicts.FILE, verdicts.verdicts(), indent=1)
     for name, page in references.pages().items():
         (references.FOLDER / name).write_text(page, "utf-8")
+    benchmarks.PAGE.write_text(benchmarks.page(), "utf-8")
     translation_matrix.update()
 
 

@@ -1,6 +1,6 @@
-"""Write the gas table in docs/gas.md from the committed snapshot, or with --check report that it is stale.
+"""Write the gas table in contracts/README.md from the committed snapshot, or with --check report that it is stale.
 
-Also checks the gas goals for records, results and revocations, and the upper bounds in docs/gas.md. The goal for a
+Also checks the gas goals for records, results and revocations, and that page's upper bounds. The goal for a
 record is relative to a floor: the EVM's cost of creating a contract (32,000), writing a map entry (22,100) and storing
 code (200 per byte). A new version also writes a slot of the previous one (22,100), which is a proxy (two accounts of
 2,600).
@@ -17,7 +17,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SNAPSHOT = ROOT / "contracts" / "snapshots" / "AssetRegistry.json"
-PAGE = ROOT / "docs" / "gas.md"
+PAGE = ROOT / "contracts" / "README.md"
 BEGIN, END = "<!-- measured: begin -->", "<!-- measured: end -->"
 
 OWN_FIELDS = {"dataset": 0, "imported model": 0, "model": 32, "translation": 34}
@@ -55,7 +55,7 @@ def main(arguments: list[str]) -> int:
     if "--check" not in arguments:
         PAGE.write_text(fresh)
     elif fresh != page:
-        faults.append("docs/gas.md is stale; run `make gas` and commit it")
+        faults.append("contracts/README.md is stale; run `make gas` and commit it")
     for fault in faults:
         print(fault, file=sys.stderr)
     return 1 if faults else 0
@@ -86,11 +86,11 @@ def broken_goals(rows: list[Measured]) -> Iterator[str]:
         ):
             yield f"{row.action}: {alone - row.floor:,} over the floor alone, {row.in_batch - row.floor:,} in a batch"
         if max(alone - bound(row, 1), BATCH * row.in_batch - bound(row, BATCH)) > 0:
-            yield f"{row.action}: exceeds the bound in docs/gas.md"
+            yield f"{row.action}: exceeds the bound in contracts/README.md"
 
 
 def bound(row: Measured, entries: int) -> int:
-    """The upper bound in docs/gas.md for a transaction with this number of such entries."""
+    """The upper bound in contracts/README.md for a transaction with this number of such entries."""
     if row.action.startswith("register"):
         return 75_000 + entries * (68_000 + 31_000 * row.supersedes + 217 * (row.length or 154))
     return 45_000 + entries * {"record result": 33_500, "revoke": 31_000, "attest": 80_000}[row.action]

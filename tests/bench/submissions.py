@@ -1,6 +1,6 @@
 """Sequential job submission to Argo, as by one instance of run_job, to a small API server in its own process.
 
-See docs/performance.md for the time that the API server and the controller of a real cluster take.
+This says nothing about a real cluster, whose API server and controller tests/cluster/test_rate.py measures.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ import pytest
 from tests.bench.__main__ import BENCHES
 from tests.bench.measure import row
 from tests.bench.verdicts import entries_of, read_record, verdict
+from tools import benchmarks
 
 OPEN = {"ratio": 2.0, "cause": "it syncs twice"}
 
@@ -40,3 +41,7 @@ def test_record_keeps_the_cause_only_of_an_open_goal():
 
 def test_record_has_only_benchmarks_that_exist():
     assert read_record().keys() <= set(BENCHES)
+
+
+def test_the_page_shows_the_record():
+    assert benchmarks.PAGE.read_text("utf-8") == benchmarks.page(), "the page is stale: make generate"

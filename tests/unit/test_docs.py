@@ -11,7 +11,7 @@ from polyshare.cli import polyshare
 from tests.support.paths import ROOT
 from tools.references import anchor
 
-_PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "infra/**/README.md")
+_PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "contracts/*.md", "infra/**/README.md")
 _PAGES = sorted(page for pattern in _PATTERNS for page in ROOT.glob(pattern) if ".terraform" not in page.parts)
 _FOLDERS = ("contracts", "docs", "examples", "functions", "infra", "requirements", "shared", "tests", "tools")
 _EXAMPLES = {"model.py", "tests/vectors/interface/COMMIT.txt"}  # files that the reader creates

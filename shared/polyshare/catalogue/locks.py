@@ -1,4 +1,9 @@
-"""Locks for transactions that read before they write."""
+"""Locks for transactions that read before they write.
+
+SQLite has one writer at a time. PostgreSQL runs transactions concurrently at READ COMMITTED, so an operation locks the
+asset that it changes, then the name, and then the assets whose files it reuses. The last lock is shared, and makes an
+erasure wait. After a deadlock or a timeout, the function answers 503, and the client retries.
+"""
 
 from __future__ import annotations
 
