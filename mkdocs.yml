@@ -15,107 +15,56 @@ markdown_extensions:
       custom_fences:
         - {name: mermaid, class: mermaid, format: !!python/name:pymdownx.superfences.fence_code_format ""}
 nav:
-  - Start:
+  - Home:
       - README.md
       - docs/README.md
-  - Tutorials:
+      - examples/README.md
+  - Start:
       - docs/tutorials/csv-to-server.md
       - docs/tutorials/join-a-team.md
-      - examples/README.md
-  - Guides:
-      - Datasets and models:
-          - docs/install.md
-          - docs/use.md
-          - docs/folders.md
-          - docs/data.md
-          - docs/training.md
-          - docs/scores.md
-          - docs/evaluations.md
-          - docs/pretrained.md
-          - docs/translation.md
-          - docs/page.md
-          - docs/access.md
-      - Predictions:
-          - docs/serving.md
-          - docs/run.md
-          - docs/kserve.md
-      - Proofs:
-          - docs/verify.md
-          - docs/agreement.md
-          - docs/disclosure.md
-          - docs/export.md
-      - Other tools:
-          - docs/http.md
-          - docs/buckets.md
-          - docs/webhooks.md
-          - docs/huggingface.md
-          - docs/mlflow.md
-          - docs/mlaas.md
-      - Running a registry:
-          - docs/server.md
-          - docs/deploy.md
-          - docs/cluster-check.md
-          - docs/stores.md
-          - docs/faas.md
-          - docs/operate.md
-          - docs/backup.md
-          - docs/limits.md
-          - docs/upgrade.md
-  - Concepts:
+      - docs/install.md
       - docs/concepts.md
+      - docs/use.md
+  - Work:
+      - docs/data.md
+      - docs/training.md
+      - docs/scores.md
+      - docs/evaluations.md
+      - docs/translation.md
+      - docs/pretrained.md
+      - docs/serving.md
+      - docs/folders.md
+      - docs/access.md
+  - Trust:
+      - docs/verify.md
+      - docs/agreement.md
+      - docs/proofs.md
       - docs/security.md
+  - Connect:
+      - docs/http.md
+      - docs/buckets.md
+      - docs/webhooks.md
+      - docs/huggingface.md
+      - docs/mlflow.md
+      - docs/mlaas.md
+  - Operate:
+      - docs/server.md
+      - docs/deploy.md
+      - docs/operate.md
+      - docs/backup.md
+      - docs/upgrade.md
+      - docs/troubleshooting.md
+  - Maintain:
       - docs/architecture.md
       - docs/development.md
+      - docs/tested.md
+      - docs/performance.md
   - Reference:
-      - Interfaces:
-          - docs/reference/commands.md
-          - docs/reference/python.md
-          - docs/reference/settings.md
-          - docs/reference/http-api.md
-          - docs/troubleshooting.md
-      - Datasets and models:
-          - docs/reference/registering.md
-          - docs/reference/values.md
-          - docs/reference/folder-rules.md
-          - docs/reference/data-rules.md
-          - docs/reference/training-jobs.md
-          - docs/reference/score-methods.md
-          - docs/reference/access-rules.md
-          - docs/reference/web-page.md
-      - Translations and proofs:
-          - docs/reference/translators.md
-          - docs/reference/translation-matrix.md
-          - docs/reference/certificate.md
-          - docs/reference/pretrained-models.md
-          - docs/reference/predictions.md
-          - docs/reference/proofs.md
-      - Other tools:
-          - docs/reference/inbox.md
-          - docs/reference/webhook-events.md
-          - docs/reference/hub-api.md
-          - docs/reference/mlflow-plugin.md
-          - docs/reference/mlaas-api.md
-      - Running a registry:
-          - docs/reference/local-registry.md
-          - docs/reference/sign-in.md
-          - docs/reference/kubernetes.md
-          - docs/reference/doctor.md
-          - docs/reference/function-images.md
-          - docs/reference/faas-platform.md
-          - docs/reference/job-runner.md
-          - docs/reference/object-stores.md
-          - docs/reference/ledger-operations.md
-          - docs/reference/telemetry.md
-          - docs/reference/backups.md
-          - docs/reference/quotas.md
-          - docs/reference/erased-data.md
-          - docs/reference/security-boundaries.md
-          - docs/reference/upgrade-notes.md
-      - Tests and figures:
-          - docs/tested.md
-          - docs/performance.md
-          - docs/scale.md
-          - docs/gas.md
+      - docs/reference/commands.md
+      - docs/reference/python.md
+      - docs/reference/settings.md
+      - docs/reference/translation-matrix.md
+      - docs/reference/benchmarks.md
   - Project:
       - CHANGELOG.md
       - CONTRIBUTING.md

@@ -44,4 +44,4 @@ def test_all_estimators_of_sklearn_agree_or_are_refused_by_name(residents) -> No
     found = all_estimators.outcomes(residents, [])
     assert {name: one.detail for name, one in found.items() if one.kind == "fault"} == {}
     assert {name for name, one in found.items() if one.kind == "refused"} == REFUSED
-    assert len(found) == 104, "update the share in docs/reference/translators.md"
+    assert len(found) == 104, "update the share in docs/translation.md"

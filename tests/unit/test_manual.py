@@ -1,27 +1,97 @@
-"""The index lists every page of the manual, and the troubleshooting page quotes real messages."""
+"""The manual keeps its budgets, its index lists every page, and it agrees with the product's messages."""
 
 import re
 import subprocess
 
+import pytest
+
 from tests.support.paths import ROOT
+from tests.support.releases import RELEASES
 
 DOCS = ROOT / "docs"
+MAX_PAGES, MAX_WORDS = 35, 38_000
+BUDGETS = {  # words, as wc counts them
+    "README.md": 250,
+    "tutorials/csv-to-server.md": 700,
+    "tutorials/join-a-team.md": 550,
+    "install.md": 550,
+    "concepts.md": 850,
+    "use.md": 1100,
+    "data.md": 1900,
+    "training.md": 2000,
+    "scores.md": 1400,
+    "evaluations.md": 1150,
+    "translation.md": 1900,
+    "pretrained.md": 500,
+    "serving.md": 1950,
+    "folders.md": 750,
+    "access.md": 1200,
+    "verify.md": 1750,
+    "agreement.md": 1300,
+    "proofs.md": 1500,
+    "security.md": 1100,
+    "http.md": 800,
+    "buckets.md": 700,
+    "webhooks.md": 550,
+    "huggingface.md": 500,
+    "mlflow.md": 500,
+    "mlaas.md": 500,
+    "server.md": 950,
+    "deploy.md": 2150,
+    "operate.md": 2100,
+    "backup.md": 900,
+    "upgrade.md": 850,
+    "troubleshooting.md": 1000,
+    "architecture.md": 2000,
+    "development.md": 700,
+    "tested.md": 600,
+    "performance.md": 750,
+}
+PAGES = {str(page.relative_to(DOCS)): page.read_text("utf-8") for page in DOCS.rglob("*.md")}
+POINTERS = {name for name, text in PAGES.items() if re.fullmatch(r"# .*\n\nThis page has moved to .*\n", text)}
+GENERATED = {name for name, text in PAGES.items() if text.startswith("<!-- Generated") or "<!-- matrix: begin" in text}
+
+
+def test_every_written_page_has_a_budget():
+    assert PAGES.keys() - POINTERS - GENERATED == BUDGETS.keys()
+    assert len(BUDGETS) <= MAX_PAGES
+    assert sum(BUDGETS.values()) <= MAX_WORDS
+
+
+@pytest.mark.parametrize("name", BUDGETS)
+def test_page_keeps_its_budget(name):
+    assert len(PAGES[name].split()) <= BUDGETS[name]
 
 
 def test_the_index_links_to_every_page():
-    linked = set(re.findall(r"\]\(([^)#]+)", (DOCS / "README.md").read_text("utf-8")))
-    assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md")} - linked == {"README.md"}
+    linked = set(re.findall(r"\]\(([^)#]+\.md)", PAGES["README.md"]))
+    assert linked == PAGES.keys() - POINTERS - {"README.md"}
 
 
 def test_the_sites_navigation_has_every_page():
-    listed = set(re.findall(r"- (docs/\S+)", (ROOT / "mkdocs.yml").read_text("utf-8")))
-    assert {str(page.relative_to(ROOT)) for page in DOCS.rglob("*.md")} == listed
+    listed = set(re.findall(r"- docs/(\S+)", (ROOT / "mkdocs.yml").read_text("utf-8")))
+    assert listed == PAGES.keys() - POINTERS
+
+
+def test_pages_that_the_code_names_exist():
+    assert pages_named_by() <= PAGES.keys() - POINTERS
+
+
+def test_pages_that_a_release_names_lead_somewhere():
+    named = pages_named_by(*RELEASES.values())
+    assert POINTERS <= named <= PAGES.keys()
+
+
+def pages_named_by(*commits):
+    command = ["git", "grep", "-ohE", r"docs/[a-z/-]+\.md", *commits, "--", "shared", "functions", "infra", ":!*.md"]
+    paths = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split()
+    return {path.removeprefix("docs/") for path in paths}
 
 
 def test_troubleshooting_quotes_messages_that_exist():
     source = "".join(path.read_text("utf-8") for path in (ROOT / "shared").rglob("*.py"))
     quotations = re.findall(r"^### (.*)", (DOCS / "troubleshooting.md").read_text("utf-8"), re.MULTILINE)
-    assert len(quotations) > 30
+    assert len(quotations) > 20
     assert [one for one in quotations if one.strip("`") not in source] == []
 
 

@@ -1,7 +1,7 @@
 """95% confidence intervals of the metrics in polyshare.data.scores, for rows that are independent of each other.
 
 All are formulas, so they need no random numbers and only one pass over the rows.
-See docs/reference/score-methods.md.
+See docs/scores.md.
 """
 
 from __future__ import annotations

@@ -73,7 +73,7 @@ class Predictor:
     def predict(
         self, data: object, parameters: Mapping[str, str] = {}, *, paths: bool = False, most_rows: int | None = None
     ) -> Answers:
-        """Answer rows, arrays, texts, images or sounds in any container, or a `Path` (docs/reference/predictions.md).
+        """Answer rows, arrays, texts, images or sounds in any container, or a `Path` (docs/serving.md).
 
         `parameters` say how to read the data. A `str` is a text, unless `paths` is true and the model takes no texts.
         More than `most_rows` rows raise TooManyRows before any is predicted.

@@ -42,7 +42,7 @@ def probe(store: S3Store) -> None:
     with suppress(PolyshareError, ClientError):  # `_deletion` has reported it
         store.delete(Bucket.BLOBS, keys)
     if reasons:
-        raise Misconfigured(f"polyshare can't use this object store (see docs/stores.md). {'. '.join(reasons)}")
+        raise Misconfigured(f"polyshare can't use this object store (see docs/deploy.md). {'. '.join(reasons)}")
 
 
 def _uploads(store: S3Store, key: str) -> None:

@@ -72,7 +72,7 @@ def manifest(client: Client, ref: str) -> str:
     url = f"{function_url(client.profile.url, 'fetch_asset').rstrip('/')}/{document.id}/triton/{short}.tar"
     return f"""\
 # The model on the ledger: {document.address}
-# Unless it is public, KServe needs a token: see docs/kserve.md
+# Unless it is public, KServe needs a token: see docs/serving.md
 apiVersion: serving.kserve.io/v1beta1
 kind: InferenceService
 metadata:

@@ -31,7 +31,7 @@ class Curve:
 
 
 class TrainingScores(msgspec.Struct, frozen=True):
-    """A training's evaluation.json, see docs/reference/training-jobs.md."""
+    """A training's evaluation.json, see docs/training.md."""
 
     split: str = "test"
     classes: list[str | int | float | bool] = []
