@@ -121,6 +121,7 @@ def test_shared_memory_is_writable_and_half_of_the_memory(tmp_path: Path) -> Non
     [
         ("(while true; do $b sleep 60 & done); while true; do $b sleep 1; done", "processes"),
         ('while true; do s=$s$s; [ -z "$s" ] && s=xxxxxxxxxxxxxxxx; done', "memory"),
+        ("exit 137", "failed"),  # as after a kill for lack of memory
         ("$b dd if=/dev/zero of=/opt/ml/model/x bs=1M count=500; $b sleep 60", "disk"),
         ("i=0; while true; do echo > /tmp/$i; i=$((i+1)); done", "files"),
     ],

@@ -192,6 +192,7 @@ class Container:
             if run.environment.image is None:
                 mounts += (*host.system_mounts(), *_accounts(own, uid or os.getuid()))
             command = self._command(run, name, mounts, uid)
+            earlier_oom_kills = _oom_kills()
             readable_end, output = os.pipe2(os.O_CLOEXEC)
             with open(output, "wb") as pipe:
                 process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
@@ -210,7 +211,8 @@ class Container:
                 return replace(finished, reason=f"{finished.reason}. {NO_PROGRAM}")
             if finished.status == "failed" and self.capped and finished.exit_code in (-9, 137):
                 answer = _call(self.engine, "inspect", "--format", "{{.State.OOMKilled}}", name)
-                if answer.stdout.strip() == "true":
+                # With cgroups v1, podman often misses the kernel's notice.
+                if answer.stdout.strip() == "true" or _oom_kills() > earlier_oom_kills:
                     return finished.out_of_memory(run.limits)
             return finished
 
@@ -265,6 +267,15 @@ class _First:
             if answer.returncode == 0 and answer.stdout.strip().isdigit():
                 self._pid = int(answer.stdout) or None
         return self._pid
+
+
+def _oom_kills() -> int:
+    """How many processes the kernel has killed for lack of memory since it started; 0 if it doesn't say."""
+    try:
+        counters = dict(line.split() for line in Path("/proc/vmstat").read_text().splitlines())
+    except OSError:
+        return 0
+    return int(counters.get("oom_kill", 0))
 
 
 def _free(folder: str) -> int | None:
