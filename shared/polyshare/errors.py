@@ -89,7 +89,7 @@ class Mismatch(PolyshareError):
 
 
 class Unavailable(PolyshareError):
-    """A dependency does not answer. Retrying after `retry_after` seconds may help."""
+    """The request can't be answered now. Retrying after `retry_after` seconds may help."""
 
     slug, status = "unavailable", 503
 

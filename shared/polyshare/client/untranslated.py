@@ -11,7 +11,7 @@ def why_untranslated(document: AssetDocument, ref: str) -> str:
     if document.kind == Kind.DATASET.label:
         return f"{ref} is a dataset, not a model"
     if document.state == State.FAILED:
-        return f"{ref} failed, so it has no ONNX translation. For the cause, run polyshare status {ref}"
+        return f"{ref} failed, so it has no ONNX translation ({document.reason}). For more, run polyshare status {ref}"
     if document.revoked is not None:
         return f"{ref} has no ONNX translation, and was revoked ({document.revoked.reason}): use another version"
     return f"{ref} has no ONNX translation yet: run polyshare translate {ref} --wait"

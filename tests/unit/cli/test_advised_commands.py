@@ -372,7 +372,9 @@ def test_failed_training(late, polyshare, command):
     else:
         refusal = polyshare(command.format("acme/broken@1"), expect=1)
     assert "polyshare translate" not in refusal
-    assert "no such column" in polyshare(*advised(refusal), expect=1)
+    status = polyshare(*advised(refusal), expect=1)
+    assert "no such column" in status
+    assert "polyshare model add --like acme/broken@1 --param NAME=VALUE" in status
 
 
 @covers("has no ONNX translation: get it with")

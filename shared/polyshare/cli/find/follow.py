@@ -164,8 +164,11 @@ def _print_job(found: Status) -> None:
 def _suggest_next_command(found: Status) -> None:
     if not found.finished:
         following(f"polyshare status {reference_of(found)} --follow")
-    elif found.report and found.state == "failed":
-        following(f"polyshare fetch {reference_of(found)} --part report")
+    elif found.state == "failed":
+        if found.report:
+            following(f"polyshare fetch {reference_of(found)} --part report")
+        if found.kind == "model":
+            following(f"polyshare model add --like {reference_of(found)} --param NAME=VALUE")
     elif found.state in COMPLETE and not found.erased:
         command = "show" if found.state in ("trained", "evaluated") else "fetch"
         following(f"polyshare {command} {reference_of(found)}")

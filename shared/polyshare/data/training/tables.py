@@ -147,7 +147,7 @@ class Tables:
         has_other_features = has_texts or bool(used - named - counters)
         left_out = (named | counters) if has_other_features else named
         for name in sorted(left_out):
-            advice = f"--param numbers={as_typed(name)}"
+            advice = f"to keep it, use --param numbers={as_typed(name)}"
             self.report.add(Topic.LEFT_OUT, f"column {name!r} is a row number or an identifier ({advice})")
         return left_out
 

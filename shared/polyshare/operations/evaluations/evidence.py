@@ -126,7 +126,7 @@ def _scored(
     found = _evaluation(connection, requirement, translation) if translation else None
     command = _evaluate_command(requirement, name)
     if found is None:
-        raise Conflict(f"{name} has no evaluation with the required options. Run: {command}")
+        raise Conflict(f"{name} has no evaluation yet that counts for this alias. Run: {command}")
     is_read = find_where(connection, caller, found.id, now, READABLE_EVALUATION) is not None
     is_shown = is_read or requirement.rounded_for in caller.organisations
     # A partner could find exact scores by trying bounds.
