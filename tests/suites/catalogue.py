@@ -9,7 +9,7 @@ _ELSEWHERE = (
     "tests/e2e/test_keycloak.py",
     "tests/ports/test_sandbox_container.py",
 )
-_IGNORED = " ".join(f"--ignore={path}" for path in _ELSEWHERE)
+_DESELECTED = " ".join(f"--deselect={path}" for path in _ELSEWHERE)
 
 SUITES = {
     "witness": [["test-witness"]],
@@ -20,7 +20,7 @@ SUITES = {
     "qbft": [["test-qbft"]],
     "arm64": [["test-arm64"]],
     "windows": [["test-windows"]],
-    "exhaustive": [["test-exhaustive", f"TESTS={_IGNORED}"]],
+    "exhaustive": [["test-exhaustive", f"TESTS={_DESELECTED}"]],
     "translation": [["test-translation"]],
     "images": [["images"], ["test-images"]],
     "tables": [["test-tables"]],
