@@ -33,14 +33,18 @@ class SystemdService:
     def __post_init__(self) -> None:
         check_no_draft(self.layout)
 
-    def unit(self) -> str:
-        """The unit file."""
+    def command(self) -> str:
+        """The command that runs the registry."""
         command = [str(Path(sys.executable).with_name("polyshare")), "up", "--data", str(self.layout.data)]
         if self.port is not None:
             command += ["--port", str(self.port)]
         if self.address is not None:
             command += ["--host", self.address.host, "--https-port", str(self.address.port)]
             command += ["--certificate", self.address.certificate]
+        return shlex.join(command)
+
+    def unit(self) -> str:
+        """The unit file."""
         lines = [
             "[Unit]",
             "Description=polyshare, a registry of datasets and models",
@@ -49,7 +53,7 @@ class SystemdService:
             "",
             "[Service]",
             "EnvironmentFile=-/etc/polyshare.env",
-            f"ExecStart={shlex.join(command)}",
+            f"ExecStart={self.command()}",
             "Restart=on-failure",
             "RestartSec=5",
             "TimeoutStopSec=150",
@@ -80,6 +84,11 @@ class SystemdService:
 
     def install(self) -> Path:
         """Install and start it, also after each start of the machine. Raises Misconfigured."""
+        try:
+            _systemctl("show-environment")
+        except Misconfigured as error:
+            advice = f"Without systemd, run: {self.command()} --detach"
+            raise Misconfigured(f"nothing was installed, because systemd doesn't answer. {advice}") from error
         if _is_root():
             _make_user(self.layout.data)
         path = _path()
@@ -150,9 +159,7 @@ def _run(*command: str) -> None:
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
     except FileNotFoundError as error:
-        raise Misconfigured(
-            f"this machine has no {command[0]}: let its own service manager run  polyshare up"
-        ) from error
+        raise Misconfigured(f"this machine has no {command[0]}") from error
     if done.returncode != 0:
         first, *more = done.stderr.strip()[-1000:].split("\n")
         raise Misconfigured(f"{shlex.join(command)}: {first}", *more)
