@@ -90,4 +90,5 @@ def _print_witnesses(done: Restored, option: str) -> None:
         return
     if Standing.SILENT in done.witnesses.values():
         echo(f"When it answers again, polyshare witness list{option} shows whether it still signs.")
+    echo("A server needs its earlier --host, --https-port and --certificate, for up or for service install.")
     following(f"polyshare up{option}")
