@@ -134,7 +134,7 @@ test-cluster: setup-dev  ## jobs on the cluster that KUBECONFIG names; says what
 test-platform: setup-dev .make/geth-quorum  ## the whole platform on the cluster that KUBECONFIG names, by Terraform (TESTS="-k …" selects some); says what is missing (tests/platform/conftest.py)
 	$(BIN)/pytest -rs -s --timeout 5400 tests/platform $(TESTS)
 
-test-upgrade: setup-dev .make/geth-quorum  ## as test-platform, but the last release deploys the platform, and this checkout upgrades it
+test-upgrade: setup-dev .make/geth-quorum  ## as test-platform, but the previous release deploys the platform, and this checkout upgrades it
 	$(BIN)/pytest -rs -s --timeout 5400 tests/platform/upgrade.py
 
 test-images: setup-dev  ## build the image of each environment, and run a job in it (needs podman; TESTS="-k …" selects some)

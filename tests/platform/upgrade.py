@@ -1,10 +1,11 @@
-"""`make test-upgrade`: the last release deploys a cluster, and this checkout upgrades it. The tests run in this order.
+"""`make test-upgrade`: the previous release deploys a cluster, and this checkout upgrades it. The tests run in this order.
 
 `make test-platform` does not collect this file, because its own deployment has the same namespaces.
 """
 
 import shutil
 import time
+import tomllib
 
 import pytest
 
@@ -20,7 +21,7 @@ KEPT = ("address", "record", "metadata", "content", "request", "result", "lineag
 def checkout(progress):
     folder = progress.folder / "release"
     if not folder.exists():
-        shutil.copytree(releases.checkout(releases.RELEASES[max(releases.RELEASES)]), folder, symlinks=True)
+        shutil.copytree(previous_release(), folder, symlinks=True)
         (folder / ".venv").symlink_to(ROOT / ".venv")
     return folder
 
@@ -80,6 +81,16 @@ def test_a_rollback_is_refused_at_once_and_its_way_back_works(deployment, checko
     assert catalogue_image() != newer
     check_documents(user, progress)
     trained(user, "--name", "forest", "--param", "seed=3")
+
+
+def previous_release():
+    """The newest release with another version. A checkout is among the releases once its format is frozen."""
+    checkouts = map(releases.checkout, reversed(releases.RELEASES.values()))
+    return next(folder for folder in checkouts if version_of(folder) != version_of(ROOT))
+
+
+def version_of(checkout):
+    return tomllib.loads((checkout / "pyproject.toml").read_text())["project"]["version"]
 
 
 def check_documents(user, progress):
