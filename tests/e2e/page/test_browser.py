@@ -212,7 +212,11 @@ def test_model_is_trained_watched_tried_and_compared(machine: Machine, page: Pag
     page.get_by_role("button", name="Train").click()
     expect(page.get_by_role("link", name="Train again with changes")).to_be_visible()
     machine.polyshare("status", "local/forest", "--follow")
-    machine.polyshare("translate", "local/forest", "--wait")
+    machine.polyshare("evaluate", "local/forest", "--dataset", "local/digits", "--wait")
+    open_tab(page, "Card")
+    check_accessible(page)
+    for shown in ("classification with 10 classes", "Scores of the training", "Evaluated on local/digits@1"):
+        expect(page.get_by_text(shown)).to_be_visible()
     open_tab(page, "ONNX")
     check_accessible(page)
     open_tab(page, "Training")
