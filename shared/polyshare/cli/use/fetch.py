@@ -11,7 +11,6 @@ from polyshare.advice import shell
 from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
-from polyshare.client.untranslated import why_untranslated
 from polyshare.errors import Conflict
 
 if TYPE_CHECKING:
@@ -97,6 +96,8 @@ def fetch(
 
 
 def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument:
+    from polyshare.client.untranslated import why_untranslated
+
     document = client.checked_document(ref, max_age=max_age)
     translation = document if document.kind == "translation" else client.translation(document)
     if translation is None:

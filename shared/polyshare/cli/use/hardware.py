@@ -21,7 +21,6 @@ from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
 from polyshare.cli.use.trust_root import pinned
-from polyshare.client.untranslated import why_untranslated
 from polyshare.data.report import Line
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
@@ -185,6 +184,7 @@ def conform(out: Output, model: str, attest: AttestOptions, target: Target, limi
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
     the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH.
     """
+    from polyshare.client.untranslated import why_untranslated
     from polyshare.hardware.conform import conform as run_test
     from polyshare.hardware.statement import statement_of
 
@@ -217,6 +217,8 @@ def conform(out: Output, model: str, attest: AttestOptions, target: Target, limi
 
 def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument:
     """The document of an asset, or of a model's translation. Raises Invalid if there is nothing to run."""
+    from polyshare.client.untranslated import why_untranslated
+
     document = client.checked_document(ref, proven=False)
     if document.kind in ("model", "imported_model"):
         is_repository = any(file.path == "config.json" for file in files_of(document))  # its translation takes texts
