@@ -36,7 +36,7 @@ BUDGETS = {  # words, as wc counts them
     "huggingface.md": 500,
     "mlflow.md": 500,
     "mlaas.md": 500,
-    "server.md": 950,
+    "server.md": 1000,
     "deploy.md": 2150,
     "operate.md": 2100,
     "backup.md": 900,

@@ -240,7 +240,7 @@ def _database(layout: Layout) -> Iterator[Finding]:
         return
     advice = f"rebuild it: polyshare down, then polyshare rebuild --data {layout.data}"
     if is_own:
-        advice = "check that PostgreSQL runs; if its data are lost, restore it from your backup: see docs/server.md"
+        advice = "check that PostgreSQL runs; if its data are lost, restore the whole registry: see docs/server.md"
     embedded = f"sqlite:///file:{layout.database}?mode=ro&uri=true"
     engine = make_engine(settings["database"] if is_own else embedded, pool=1)
     try:
