@@ -82,7 +82,7 @@ bench: setup-dev .make/bench  ## the speed goals, as ratios against named peers 
 	.venv-bench/bin/python -m tests.bench $(BENCH)
 
 test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
-	$(BIN)/pytest -m '' tests/translation
+	$(BIN)/pytest -m '' --timeout 3600 tests/translation
 
 test-tables: setup-dev  ## 2,000 generated tables trained, translated and predicted, and all estimators of scikit-learn translated
 	$(BIN)/python -m tests.tables --cases 2000

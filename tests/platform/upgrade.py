@@ -1,4 +1,4 @@
-"""`make test-upgrade`: the previous release deploys a cluster, and this checkout upgrades it. The tests run in this order.
+"""`make test-upgrade`: the previous release deploys a cluster, and this checkout upgrades it. The tests run in order.
 
 `make test-platform` does not collect this file, because its own deployment has the same namespaces.
 """
