@@ -15,7 +15,7 @@ from tests.support import releases
 LIST = "from polyshare.sandbox.environment import *; print(*(resolve(f'uv:{name}') for name in names()))"
 
 
-@pytest.mark.parametrize(("version", "number"), [("0.2.0", 2), ("0.3.0", 3), ("0.4.0", 4)])
+@pytest.mark.parametrize(("version", "number"), [("0.2.0", 2), ("0.3.0", 3), ("0.4.0", 4), ("0.5.0", 5)])
 def test_missing_environment_names_its_release(version: str, number: int, tmp_path: Path) -> None:
     commit = releases.RELEASES[number]
     released = subprocess.check_output([sys.executable, "-c", LIST], env=releases.environ(commit), text=True).split()
