@@ -87,8 +87,8 @@ def _rows(subject: Subject, folder: Path) -> list[Row]:
     goal = "<= 1.5" if subject.bare else "reported"
     return [
         row(f"translating: {subject.name}, s (peer: its bare converter)", median(ours), _median(bare), goal),
-        row("… peak memory of all its runs, MiB (peer: the same)", median(peaks), _median(bare_peaks), "reported"),
-        row("… one row by ONNX Runtime, ms (peer: native)", onnx, native, "reported"),
+        row(f"{subject.name}: peak MiB of all runs (peer: the same)", median(peaks), _median(bare_peaks), "reported"),
+        row(f"{subject.name}: one row by ONNX Runtime, ms (peer: native)", onnx, native, "reported"),
     ]
 
 
