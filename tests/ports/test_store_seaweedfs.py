@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import socket
 import ssl
@@ -24,6 +25,7 @@ from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
 from polyshare.errors import Invalid
+from polyshare.ports import Bucket
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import inner_ports
@@ -31,6 +33,7 @@ from polyshare.stack.processes import Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.inbox_keys import InboxKeys
 from tests.support.http_server import QuietHandler
+from tests.support.seaweedfs import serving
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 
@@ -228,6 +231,17 @@ def test_arguments_environment_and_log_contain_no_secrets(server: Seaweed, mine:
     seen = " ".join(process.cmdline()) + " ".join(process.environ().values())
     seen += (server.layout.log / "store.log").read_text(errors="replace")
     assert not [secret for secret in secrets if secret in seen]
+
+
+def test_restarted_store_on_a_slow_disk_reads_as_soon_as_it_is_ready(slow, tmp_path, monkeypatch):
+    strace = shutil.which("strace") or pytest.skip("strace is not installed")
+    with serving(tmp_path) as first:
+        first.store().put(Bucket.BLOBS, "org/kept", b"kept")
+    slow_disk = [strace, "-Df", "--seccomp-bpf", "--output=/dev/null", "-efsync", "--inject=fsync:delay_enter=100ms"]
+    command = weed.command
+    monkeypatch.setattr(weed, "command", lambda *arguments: [*slow_disk, *command(*arguments)])
+    with serving(tmp_path) as second:
+        assert second.store().get(Bucket.BLOBS, "org/kept") == b"kept"
 
 
 def test_killed_store_restarts_with_its_data(server: Seaweed, mine: Any) -> None:

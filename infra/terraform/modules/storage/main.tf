@@ -91,6 +91,7 @@ locals {
                 "-master.telemetry=false", "-webdav=false", "-admin.ui=false", "-s3.port.iceberg=0", "-s3.port.lance=0",
                 "-s3.autoCreateBucket=false", "-s3.iam=false", "-s3.config=/etc/seaweedfs/s3.json",
                 "-s3.iam.config=/etc/seaweedfs/iam.json",
+                "-master.resumeState=false", # a resumed master can miss the volumes' first report, and then fails reads
               ]
               env            = [{ name = "HOME", value = "/tmp" }, { name = "GOMEMLIMIT", value = "600MiB" }]
               ports          = [{ containerPort = 8333 }]

@@ -118,6 +118,8 @@ def command(layout: Layout, ports: Mapping[str, int]) -> list[str]:
         *listening,
         "-disableHttp",
         "-master.telemetry=false",
+        # A resumed master can miss the volumes' first report. Reads then fail for 5 seconds, although /healthz passes.
+        "-master.resumeState=false",
         "-webdav=false",
         "-admin.ui=false",
         "-s3.port.iceberg=0",
