@@ -14,11 +14,13 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 
 from polyshare.sandbox.isolation import bubblewrap, host
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, Mount, Prepared, Run
+from tests.support.machine import wait_until
 from tests.support.paths import ROOT
 from tests.support.sandbox_attacks import ATTACKS, Ended, attack, bare
 
@@ -120,8 +122,8 @@ def test_background_processes_end_with_the_run(tmp_path: Path, attack_targets: d
     assert sorted(p.name for p in tmp_path.iterdir()) == ["input", "model", "run.log"]
 
 
-def start_runner(tmp_path: Path) -> subprocess.Popen[bytes]:
-    """Start a process that runs an endless program in the sandbox. It prints a line just before."""
+def start_runner(tmp_path: Path, before: str = "") -> subprocess.Popen[bytes]:
+    """Start a process that runs an endless program in the sandbox. Just before, it prints a line and runs `before`."""
     (tmp_path / "model").mkdir(parents=True)
     starter = (
         "import os, sys; from pathlib import Path; from polyshare.sandbox.isolation import bubblewrap\n"
@@ -129,6 +131,7 @@ def start_runner(tmp_path: Path) -> subprocess.Popen[bytes]:
         f"folder = Path({str(tmp_path)!r})\n"
         "code = \"import time\\nwhile True: open('/opt/ml/model/alive', 'a').write('x'); time.sleep(.05)\"\n"
         "sandbox = bubblewrap.probe(); print(flush=True)\n"
+        f"{before}\n"
         "sandbox.run(Run(bare(), (os.path.realpath(sys.executable), '-c', code), "
         "(Mount(folder / 'model', '/opt/ml/model', True),), {}, Limits(), folder / 'log'))"
     )
@@ -148,6 +151,16 @@ def test_run_ends_when_its_runner_is_killed_at_its_start(tmp_path: Path) -> None
     sizes = {path: path.stat().st_size for path in tmp_path.glob("*/model/alive")}
     time.sleep(0.5)
     assert {path: path.stat().st_size for path in tmp_path.glob("*/model/alive")} == sizes
+
+
+def test_no_process_stays_if_the_runner_dies_before_bubblewrap_reports(tmp_path):
+    def processes():
+        return [one for one in psutil.process_iter(["cmdline"]) if str(tmp_path) in " ".join(one.info["cmdline"] or [])]
+
+    runner = start_runner(tmp_path, before="bubblewrap._First = lambda info: os._exit(9)")
+    runner.communicate()
+    assert runner.returncode == 9
+    wait_until(lambda: not processes(), seconds=20)
 
 
 def test_run_ends_when_its_runner_is_killed(tmp_path: Path) -> None:

@@ -47,7 +47,8 @@ os.execv(command[0], command)
 
 _INSIDE = """
 import os, resource, sys
-uid, disk, tasks, alive, home, command = *map(int, sys.argv[1:5]), sys.argv[5], sys.argv[6:]
+uid, disk, tasks, alive, info, home, command = *map(int, sys.argv[1:6]), sys.argv[6], sys.argv[7:]
+os.close(info)
 os.set_blocking(alive, False)
 try: os.read(alive, 1)
 except BlockingIOError: os.close(alive)
@@ -166,7 +167,8 @@ class Bubblewrap:
             inherited.callback(os.close, output)
             inherited.callback(os.close, info_out)
             inherited.callback(os.close, alive)
-            fds = [info_out, alive]
+            # If `info` had no reader after our death, bubblewrap would fail to write, and leave its child waiting.
+            fds = [info_out, info, alive]
 
             def pass_on(data: bytes) -> str:
                 """A descriptor for reading `data`, at most 4 KiB. A pipe, since conda's Python has no memfd_create."""
@@ -181,7 +183,7 @@ class Bubblewrap:
             tasks = run.limits.most_tasks
             if not uid:  # the limit counts all tasks of our user
                 tasks += _own_tasks()
-            prelude = [str(uid), str(run.limits.disk_bytes), str(tasks), str(alive), HOME]
+            prelude = [str(uid), str(run.limits.disk_bytes), str(tasks), str(alive), str(info), HOME]
             arguments += ["--", interpreter, "-I", "-S", "-c", _INSIDE, *prelude, *command]
             cores = ",".join(map(str, sorted(run.cores)))
             outside = [sys.executable, "-I", "-S", "-c", _OUTSIDE, cores, group.entry, ",".join(map(str, fds))]
