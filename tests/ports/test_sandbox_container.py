@@ -129,6 +129,7 @@ def test_shared_memory_is_writable_and_half_of_the_memory(tmp_path: Path) -> Non
 def test_run_over_a_limit_is_stopped_with_a_reason(tmp_path: Path, script: str, status: str) -> None:
     finished, log = run(tmp_path, script)
     assert finished.status == status, f"{finished.reason}\n{log}"
+    assert not Path("oom").exists()
 
 
 def test_endless_run_is_stopped_and_its_container_removed(tmp_path: Path) -> None:

@@ -194,8 +194,8 @@ class Container:
             command = self._command(run, name, mounts, uid)
             earlier_oom_kills = _oom_kills()
             readable_end, output = os.pipe2(os.O_CLOEXEC)
-            with open(output, "wb") as pipe:
-                process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
+            with open(output, "wb") as pipe:  # podman can leave a file `oom` in its working folder
+                process = subprocess.Popen(command, cwd=own, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
             first = _First(self.engine, name)
 
             def kill() -> None:
@@ -232,7 +232,7 @@ class Container:
             arguments += ["--device", device]
         for mount in mounts:
             if mount.inside != "/sys":  # the engine mounts it
-                arguments += ["--volume", f"{mount.host}:{mount.inside}:{'rw' if mount.writable else 'ro'}"]
+                arguments += ["--volume", f"{mount.host.absolute()}:{mount.inside}:{'rw' if mount.writable else 'ro'}"]
         program, *rest = run.command
         if image is None and program == "python":
             program = run.environment.python
