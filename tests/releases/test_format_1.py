@@ -29,6 +29,7 @@ from polyshare.ledger.rpc import Rpc
 from polyshare.ports import Bucket
 from polyshare.stack.layout import read_json
 from polyshare.verify import Found, verify, verify_document
+from tests.releases.pages import check_pages
 from tests.support.format_1 import Cluster, Embedded
 from tests.support.machine import polyshare_command, wait_until
 from tests.support.verdicts import in_javascript
@@ -130,6 +131,7 @@ def check_upgraded(registry: Embedded, before: Before) -> None:
         audit = to_builtins(me.audit().entries)
         assert audit[-len(before["audit"]) :] == before["audit"]
         check_assets(registry, before)
+        check_pages(me)
         check_new_work(registry, me, before)
     registry.rebuild()
     check_assets(registry, before)

@@ -18,6 +18,7 @@ import pytest
 from polyshare.errors import PolyshareError
 from polyshare.stack.formats import FORMAT
 from polyshare.stack.layout import read_json
+from tests.releases.pages import check_pages
 from tests.support import releases
 from tests.support.machine import Machine, wait_until
 
@@ -130,6 +131,11 @@ def test_assets_have_their_files_and_verify(registry: Registry, tmp_path: Path) 
     with registry.new.client() as client:
         wait_until(lambda: client.document("local/forest@production").alias is not None)
         assert len(client.checked_document("local/forest@production", max_age=60).attestations) == 1
+
+
+def test_pages_show_the_old_assets(registry):
+    with registry.new.client() as client:
+        check_pages(client)
 
 
 def test_old_proofs_verify_with_the_old_trust_root(registry: Registry) -> None:

@@ -6,11 +6,11 @@ import json
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
-from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof
+from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof, Relative
 from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import reference_of
 from polyshare.domain.hashing import Digest
@@ -151,17 +151,35 @@ def signed_by(document: AssetDocument) -> bytes | None:
     return signing_key(signature, statement(document.kind, document.organisation, document.name, sealed, root))
 
 
+class Input(NamedTuple):
+    """An asset that another one was made from."""
+
+    role: str
+    address: str
+    relative: Relative | None  # None if the lineage leaves it out
+
+    @property
+    def id(self) -> str | None:
+        """None if the document's reader can't read the asset."""
+        return self.relative.id if self.relative else None
+
+
+def inputs_of(document: AssetDocument) -> list[Input]:
+    known = {relative.address: relative for relative in document.lineage}
+    own = known.get(document.address)
+    if own is None:
+        return []
+    return [Input(role, address, known.get(address)) for role, address in zip(own.roles, own.parents, strict=True)]
+
+
 def facts(document: AssetDocument) -> dict[str, Any]:
     """A model's parameters, inputs, metrics and sizes, to compare it with others."""
     request = document.request.request if document.request else {}
     found = {f"parameter {name}": value for name, value in sorted(request.get("parameters", {}).items())}
     if "environment" in request:
         found["environment"] = str(request["environment"]).partition("@")[0]
-    known = {relative.address: relative for relative in document.lineage}
-    if own := known.get(document.address):
-        for role, address in zip(own.roles, own.parents, strict=True):
-            parent = known.get(address)
-            found[f"input {role}"] = reference_of(parent) if parent and parent.name else address
+    for role, address, parent in inputs_of(document):
+        found[f"input {role}"] = reference_of(parent) if parent and parent.name else address
     if document.request is not None and document.result is None:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
@@ -196,11 +214,8 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
     request = job_request_of(document)
     if request is None or request["schema"] != TRAINING_SCHEMA:
         raise Invalid(f"{document.id} was not trained here: only the training of such a model can be repeated")
-    relatives = {relative.address: relative for relative in document.lineage}
-    own = relatives[document.address]
-    parents = (relatives[address].id if address in relatives else None for address in own.parents)
     return {
-        "inputs": {role: parent for role, parent in zip(own.roles, parents, strict=True) if role != RESUMED},
+        "inputs": {one.role: one.id for one in inputs_of(document) if one.role != RESUMED},
         "image": request["environment"],
         "parameters": request["parameters"],
         "program": request["program"] or "train.py",

@@ -362,7 +362,10 @@ def test_model_without_a_translation(late, polyshare):
 
 
 @covers("failed, so it has no ONNX translation")
-@pytest.mark.parametrize("command", ["run {} --input a.csv", "fetch {} --onnx", "conform {}", "translate {}", "follow"])
+@pytest.mark.parametrize(
+    "command",
+    ["run {} --input a.csv", "fetch {} --onnx", "conform {}", "translate {}", "export {} --as mlmodel", "follow"],
+)
 def test_failed_training(late, polyshare, command):
     late.world.model("acme/parcels@1", name="broken", parameters={"fail": "no such column"})
     late.world.settle()

@@ -19,7 +19,7 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata, Scalar
 from polyshare.domain.scores import CLASS, METRICS, show_score
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
-from polyshare.verify.document import data_report, files_of
+from polyshare.verify.document import data_report, files_of, inputs_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -158,9 +158,7 @@ def _print_evaluations(client: Client, document: AssetDocument) -> None:
 
 def _print_inputs(document: AssetDocument) -> None:
     known = {relative.address: relative for relative in document.lineage}
-    lines: list[tuple[str, object]] = []
-    if own := known.get(document.address):
-        lines += [(role, _input(address, known)) for role, address in zip(own.roles, own.parents, strict=True)]
+    lines: list[tuple[str, object]] = [(one.role, _input(one.address, known)) for one in inputs_of(document)]
     parameters = _with_prefix(_of_run(document), "parameter_")
     if document.request is not None:
         request = document.request.request

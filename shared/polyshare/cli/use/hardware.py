@@ -26,7 +26,7 @@ from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
-from polyshare.verify.document import DOCUMENT, files_of
+from polyshare.verify.document import DOCUMENT, files_of, inputs_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -236,9 +236,7 @@ def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument
 
 def _dataset_of(translation: AssetDocument) -> str | None:
     """The dataset that a translation was certified with, if the caller can read it."""
-    own = next(relative for relative in translation.lineage if relative.address == translation.address)
-    roles = dict(zip(own.parents, own.roles, strict=True))
-    return next((r.id for r in translation.lineage if roles.get(r.address) == "dataset" and not r.withheld), None)
+    return next((one.id for one in inputs_of(translation) if one.role == "dataset"), None)
 
 
 @contextmanager

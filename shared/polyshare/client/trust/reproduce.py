@@ -20,7 +20,7 @@ from polyshare.jobs.record import START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH
-from polyshare.verify.document import files_of, job_request_of
+from polyshare.verify.document import files_of, inputs_of, job_request_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -90,17 +90,16 @@ def _first_checkpoint(paths: Iterable[str]) -> str:
 
 def _fetch(job: LocalJob, document: AssetDocument) -> str:
     """Download and verify the inputs. Returns what the repetition starts from."""
-    known = {relative.address: relative for relative in document.lineage}
-    own = known[document.address]
+    inputs = inputs_of(document)
+    roles = [one.role for one in inputs]
     start = _RECORDED_START
-    for role, address in zip(own.roles, own.parents, strict=True):
+    for role, address, parent in inputs:
         if document.kind == Kind.EVALUATION.label and role.startswith(TRAINED):  # they don't change its files
             continue
-        parent = known.get(address)
         if parent is None or parent.id is None:
             raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: ask its owner to share it")
         if role != RESUMED:
-            job.add_input(role, parent.id, own.roles)
+            job.add_input(role, parent.id, roles)
         elif not job.add_checkpoints(parent.id):
             start = "checkpoints that no run record names"
     job.add_source(document)

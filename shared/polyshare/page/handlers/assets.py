@@ -28,7 +28,7 @@ from polyshare.page.answers import Page
 from polyshare.page.views import charts, sections, trial
 from polyshare.page.visitors import wants_json
 from polyshare.pickles import recognition
-from polyshare.verify.document import content_of, data_report, facts, files_of
+from polyshare.verify.document import content_of, data_report, facts, files_of, inputs_of
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
@@ -152,9 +152,11 @@ def _card(call: Call, status: api.Status, document: api.AssetDocument) -> dict[s
     preview = sections.preview(call.ports, call.caller, document)
     if preview.card or preview.table:
         note_read(call.ports, call.caller, document.id)
-    if status.kind == "model" and not preview.card:
-        return {"preview": preview, "sources": sections.sources(document), **_scores(call, status)}
-    return {"preview": preview}
+    has_trained_card = status.kind == "model" and not preview.card
+    values = {"preview": preview, "has_trained_card": has_trained_card}
+    if has_trained_card:
+        values |= {"inputs": inputs_of(document), **_scores(call, status)}
+    return values
 
 
 def _files(call: Call[None, AssetQuery], document: api.AssetDocument) -> dict[str, Any]:

@@ -88,13 +88,6 @@ def generations(family: Sequence[Relative], address: str) -> list[list[Relative]
     return [one for one in reversed(found) if one]
 
 
-def sources(document: AssetDocument) -> list[tuple[str, Relative | None]]:
-    """The assets that an asset was made from, each with its role. None is an asset that its lineage leaves out."""
-    known = {relative.address: relative for relative in document.lineage}
-    own = known[document.address]
-    return [(role, known.get(address)) for role, address in zip(own.roles, own.parents, strict=True)]
-
-
 def signer(document: AssetDocument) -> str | None:
     """The fingerprint of the registrant's SSH key, if it signed the asset."""
     try:
