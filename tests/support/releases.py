@@ -16,7 +16,7 @@ RELEASES = {  # the commit that released each format
     2: "2ee372d9c5afbdbc438b8173f1ac55e6842118b3",
     3: "c5caf86dd05f0145030c786c488ce53ab679faa2",
     4: "e2ef6e92486fe5ad1997608c9dfaf2db5f41ea51",
-    5: "4712c2e98d3fc3ed0731c2a7e2a0502ba6737248",
+    5: "bc362e2de70473b7a0da72ab54cfd2f4dc33c817",
 }
 
 
