@@ -46,7 +46,7 @@ TOURS = {
         ("audit", "alice"),
     ],
     "trainings": [
-        (f"{TRAIN} --name cancelled", r"local/cancelled"),
+        (f"{TRAIN} --name cancelled --source endless", r"local/cancelled"),
         ("cancel local/cancelled@1", "cancel"),
         (f"{TRAIN} --trial", "a trial needs Linux", 2),
         (f"{TRAIN} --sign bob.pub", "can't sign with bob.pub", 2),  # Wine has no ssh-keygen
@@ -194,6 +194,8 @@ def values(alice, registry):
     (code / "requirements.txt").write_bytes(f"--no-index\r\n./wheels/{wheel.name}\r\n".encode("utf-16"))
     program = "import helper, os\r\nprint('helper', helper.VERSION)\r\nopen('/opt/ml/model/model.txt', 'w').write('1')"
     (code / "train.py").write_bytes(program.encode())
+    (alice.folder / "endless").mkdir()
+    (alice.folder / "endless/train.py").write_text("import signal; signal.pause()")
     key = ed25519.Ed25519PrivateKey.generate().public_key()
     line = key.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     (alice.folder / "bob.pub").write_bytes(line + " Łukasz\r\n".encode())
