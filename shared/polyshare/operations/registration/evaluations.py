@@ -33,7 +33,7 @@ from polyshare.operations.evaluations.training_data import training_data
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
-from polyshare.operations.rule import PARTNER, caller_values
+from polyshare.operations.rule import ACKNOWLEDGED, PARTNER, caller_values
 from polyshare.translation.translators import GATE
 
 _DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
@@ -55,10 +55,12 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
         request = _request(body, inputs, grant, limits)
         pair = assets.c.kind == Kind.EVALUATION, has_input(translation.id), has_input(dataset.id)
+        # Counted first, so that an evaluation that is acknowledged meanwhile is found by its number or in `shown`.
+        count = sa.select(sa.func.count()).select_from(assets).where(*pair, ACKNOWLEDGED)
+        earlier = connection.execute(count).scalar_one()
         is_shown = requested_by(grant.organisation) if grant else READABLE_EVALUATION
         query = sa.select(assets).where(*pair, is_shown, assets.c.record.is_not(None))
         shown = find_assets(connection, query, caller_values(caller, now))
-        earlier = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*pair)).scalar_one()
     for other in shown:
         if _answers(other, request):
             return other.id, False

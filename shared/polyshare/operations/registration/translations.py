@@ -15,7 +15,7 @@ from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.stages import has_translation_stage, was_translated
 from polyshare.catalogue.tables import assets, parents, stages
 from polyshare.context import Ports
-from polyshare.domain.assets import Action, Caller, Kind, Role, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Action, Caller, Kind, Role, State
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job_request import (
     TRANSLATION_SCHEMA,
@@ -89,7 +89,8 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
                 is_replacement = check_replacement(connection, caller, model, now)
     check_published(ports.settings, request["environment"])
     check_published(ports.settings, request["gate"])
-    declaration = _declaration(request, inputs, partner, len(earlier), is_replacement=is_replacement)
+    acknowledged = sum(other.state not in UNACKNOWLEDGED for other in earlier)
+    declaration = _declaration(request, inputs, partner, acknowledged, is_replacement=is_replacement)
     return declare(ports, caller, declaration, None), True
 
 
@@ -226,7 +227,7 @@ def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
 def _declaration(
     request: TranslationRequest, inputs: Mapping[str, Asset], partner: str | None, earlier: int, *, is_replacement: bool
 ) -> Declaration:
-    """The declaration of a new translation. `earlier` is the number of translations that the model has."""
+    """The declaration of a new translation. `earlier` is the number of the model's acknowledged translations."""
     model = inputs["model"]
     fields = {"format": "onnx", "opset": request["opset"], "environment": request["environment"]}
     if request.get("dtype") in REDUCED:
@@ -236,7 +237,7 @@ def _declaration(
     if is_replacement:
         fields[REPLACEMENT] = True
     linked = [(one.id, role) for role, one in inputs.items()]
-    choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked]).encode()).hexdigest()
+    choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked, partner]).encode()).hexdigest()
     return Declaration(
         Kind.TRANSLATION,
         Registration(organisation=model.organisation),
