@@ -16,7 +16,7 @@ RELEASES = {  # the commit that released each format
     2: "2ee372d9c5afbdbc438b8173f1ac55e6842118b3",
     3: "c5caf86dd05f0145030c786c488ce53ab679faa2",
     4: "e2ef6e92486fe5ad1997608c9dfaf2db5f41ea51",
-    5: "bc362e2de70473b7a0da72ab54cfd2f4dc33c817",
+    5: "068187acd89e616ba74ef55b3f60609b6276c17a",
 }
 
 
