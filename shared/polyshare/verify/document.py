@@ -165,6 +165,7 @@ class Input(NamedTuple):
 
 
 def inputs_of(document: AssetDocument) -> list[Input]:
+    """In the order of the record's links. Empty if the document's lineage lacks the asset itself."""
     known = {relative.address: relative for relative in document.lineage}
     own = known.get(document.address)
     if own is None:
