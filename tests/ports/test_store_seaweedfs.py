@@ -233,11 +233,13 @@ def test_arguments_environment_and_log_contain_no_secrets(server: Seaweed, mine:
     assert not [secret for secret in secrets if secret in seen]
 
 
+@pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
 def test_restarted_store_on_a_slow_disk_reads_as_soon_as_it_is_ready(slow, tmp_path, monkeypatch):
-    strace = shutil.which("strace") or pytest.skip("strace is not installed")
     with serving(tmp_path) as first:
         first.store().put(Bucket.BLOBS, "org/kept", b"kept")
-    slow_disk = [strace, "-Df", "--seccomp-bpf", "--output=/dev/null", "-efsync", "--inject=fsync:delay_enter=100ms"]
+    # With this delay, a resumed master misses the volumes' first report, and S3 is ready before the second.
+    delay = "--inject=fsync:delay_enter=100ms"
+    slow_disk = ["strace", "-Df", "--seccomp-bpf", "--output=/dev/null", "-efsync", delay]
     command = weed.command
     monkeypatch.setattr(weed, "command", lambda *arguments: [*slow_disk, *command(*arguments)])
     with serving(tmp_path) as second:
