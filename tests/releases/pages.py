@@ -9,7 +9,8 @@ from polyshare.settings import function_url
 
 def check_pages(client):
     """Each tab of each asset opens, and some model has the card of its training."""
-    address, headers = function_url(client.profile.url, "page"), {"authorization": f"Bearer {client.profile.token}"}
+    address = function_url(client.profile.url, "page")
+    headers = {"authorization": f"Bearer {client.profile.token}"}
     shown = []
     with httpx.Client(base_url=address, headers=headers, timeout=60, trust_env=False) as browser:
         for asset in client.list().assets:
