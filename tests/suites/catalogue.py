@@ -1,6 +1,7 @@
 """The suites that CI leaves out. Each is a list of steps, and a step is the arguments of a call of `make`."""
 
 from tests.bench.__main__ import BENCHES
+from tests.support.seed import SEED
 
 # Other suites run these tests.
 _ELSEWHERE = (
@@ -10,6 +11,10 @@ _ELSEWHERE = (
     "tests/ports/test_sandbox_container.py",
 )
 _DESELECTED = " ".join(f"--deselect={path}" for path in _ELSEWHERE)
+
+# The 10,000 histories of a suite run in parts, so that an interruption loses only one part.
+_PART = 500
+_PARTS = [f"TESTS=--first {first} --histories {_PART}" for first in range(SEED, SEED + 10_000, _PART)]
 
 SUITES = {
     "witness": [["test-witness"]],
@@ -24,9 +29,9 @@ SUITES = {
     "translation": [["test-translation"]],
     "images": [["images"], ["test-images"]],
     "tables": [["test-tables"]],
-    "simulation": [["test-simulation"]],
+    "simulation": [["test-simulation", part] for part in _PARTS],
     "faults": [["test-faults"]],
-    "guarantees": [["test-guarantees"]],
+    "guarantees": [["test-guarantees", part] for part in _PARTS],
     "benchmarks": [["bench", f"BENCH={name}"] for name in BENCHES],
     "platform": [["test-platform"]],
     "upgrade": [["test-upgrade"]],
