@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import time
 from typing import Any
 
@@ -70,7 +69,7 @@ def test_a_run_has_no_network_and_no_privileges(cluster: Cluster, platform: Plat
     assert seen["written"] == []
     assert seen["secrets"] == []
     assert seen["job"] is False, "the folders of the other steps are not mounted"
-    assert seen["opt_ml"] == ["input", "model", "output"]
+    assert seen["opt_ml"] == ["checkpoints", "input", "model", "output"]
     assert (seen["uid"], seen["capabilities"], seen["no_new_privs"], seen["seccomp"]) == (65532, "0" * 16, "1", "2")
     assert not [name for name in seen["environ"] if "TOKEN" in name or "POLYSHARE" in name]
 
@@ -172,7 +171,6 @@ def test_files_in_the_inbox_become_a_dataset(platform: Platform) -> None:
     wait(lambda: platform.status("local/dropped").get("state") == "registered", 120)
 
 
-@pytest.mark.skipif(not os.environ.get("POLYSHARE_TEST_TRANSLATION"), reason="POLYSHARE_TEST_TRANSLATION is not set")
 def test_a_model_is_trained_and_translated_in_the_images_of_its_environments(
     cluster: Cluster, platform: Platform
 ) -> None:
