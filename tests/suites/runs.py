@@ -21,6 +21,12 @@ _NOT_CODE = (
     "mkdocs.yml",
     "tests/bench/recorded.json",
 )
+# No other suite runs or imports the tests in these folders.
+_SUITES_BY_FOLDER = {
+    "tests/cluster": ("cluster",),
+    "tests/images": ("images",),
+    "tests/platform": ("platform", "upgrade"),
+}
 
 
 def changed_since(checkout, commit):
@@ -49,7 +55,7 @@ class Suite:
     def run(self):
         """Run the steps that have not passed on this code. A failed step doesn't stop the others."""
         progress = self._progress()
-        if progress is None or changed_since(self._checkout, progress.commit):
+        if progress is None or self._changes(progress):
             progress = self._start_anew()
         if self._outcome(progress) == "skipped":  # the missing part may have been installed since
             progress = self._start_anew()
@@ -64,7 +70,7 @@ class Suite:
 
     def has_passed(self):
         progress = self._progress()
-        if progress is None or changed_since(self._checkout, progress.commit):
+        if progress is None or self._changes(progress):
             return False
         return self._outcome(progress) == "passed"
 
@@ -73,13 +79,18 @@ class Suite:
         if progress is None:
             return "not run"
         outcome = self._outcome(progress)
-        if changed := changed_since(self._checkout, progress.commit):
+        if changed := self._changes(progress):
             return f"not run on this commit ({outcome} on {progress.commit[:8]}; changed files: {len(changed)})"
         details = [f"tests {result}: {count}" for result, count in sorted(resume.counts(self._tests_file).items())]
         details.append(f"{progress.seconds / 60:.0f} min")
         if outcome != "passed":
             details.append(f"see {self._log.relative_to(self._checkout)}")
         return f"{outcome} ({'; '.join(details)})"
+
+    def _changes(self, progress):
+        """The changed files that can affect this suite's result."""
+        of_others = tuple(f"{folder}/" for folder, suites in _SUITES_BY_FOLDER.items() if self.name not in suites)
+        return [file for file in changed_since(self._checkout, progress.commit) if not file.startswith(of_others)]
 
     def _outcome(self, progress):
         if not all(progress.has_passed_by_step.values()):

@@ -97,6 +97,18 @@ def test_a_result_outlives_a_change_of_prose_but_not_of_code(checkout):
     assert checkout.run() == ["first", "second", "build"]
 
 
+def test_a_change_of_one_suites_tests_voids_only_its_result(checkout):
+    cluster = Suite(checkout.folder, "cluster", [["build"]])
+    cluster.run()
+    checkout.run()
+    assert cluster.has_passed()
+
+    (checkout.folder / "tests/cluster").mkdir(parents=True)
+    checkout.commit({"tests/cluster/test_jobs.py": ""})
+    assert not cluster.has_passed()
+    assert checkout.suite.has_passed()
+
+
 def test_a_suite_that_skipped_all_its_tests_has_not_passed(checkout):
     checkout.run("skip")
     assert checkout.suite.status().startswith("skipped")
