@@ -13,6 +13,8 @@ from tests.support.paths import SUPPORT
 
 TRAINER = SUPPORT / "cluster" / "trainer.py"
 
+pytestmark = pytest.mark.timeout(900)  # a test can wait for several workflows
+
 
 @pytest.fixture(scope="module")
 def image(cluster: Cluster) -> str:

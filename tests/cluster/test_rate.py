@@ -39,6 +39,7 @@ def runner(cluster: Cluster, tmp_path: Path) -> Iterator[ArgoRunner]:
         cluster.apply()
 
 
+@pytest.mark.timeout(900)
 def test_rate_of_submission_and_start(cluster: Cluster, runner: ArgoRunner) -> None:
     started = time.perf_counter()
     seconds = submit(runner, COUNT, "rate")
