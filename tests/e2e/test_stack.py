@@ -47,6 +47,12 @@ def all_processes(machine: Machine) -> list[psutil.Process]:
     return [supervisor, *supervisor.children(recursive=True)]
 
 
+def store_sockets(machine: Machine) -> set[Path]:
+    """The sockets of this stack's store in /tmp, where other stores have theirs too."""
+    connections = machine.part("store").net_connections("unix")
+    return {Path(connection.laddr) for connection in connections if connection.laddr.startswith("/tmp/")}
+
+
 def printed(machine: Machine, *arguments: str, expect: int = 0) -> str:
     done = machine.polyshare(*arguments, expect=expect)
     return done.stdout + done.stderr
@@ -147,10 +153,11 @@ def test_killed_supervisor_ends_all_processes_and_up_recovers(machine: Machine) 
 
 def test_restart_keeps_all_data(machine: Machine) -> None:
     before, processes = assets(machine), all_processes(machine)
+    sockets = store_sockets(machine)
+    assert sockets
     assert "stopped" in printed(machine, "down")
     assert not psutil.wait_procs(processes, timeout=5)[1]
-    for name, port in read_json(machine.layout.ports).items():
-        assert not list(Path("/tmp").glob(f"seaweedfs-*-grpc-{port}.sock")), name
+    assert not [path for path in sockets if path.exists()]
     assert "no registry is running" in printed(machine, "down")
     machine.up()
     assert assets(machine) == before
