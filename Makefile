@@ -94,7 +94,7 @@ test-terraform: .make/terraform/ready  ## the Terraform modules and examples: fo
 test-simulation: setup-dev  ## 10,000 seeded histories of the whole flow over faulty fakes
 	$(BIN)/python -m tests.simulation --histories 10000 $(TESTS)
 
-test-guarantees: setup-dev  ## 10,000 seeded histories of aliases, recalls and restores, with real followers: 80 minutes on 2 cores
+test-guarantees: setup-dev  ## 10,000 seeded histories of aliases, recalls and restores, with real followers: 2 to 3 hours on 2 cores
 	$(BIN)/python -m tests.guarantees --histories 10000 $(TESTS)
 
 test-faults: setup-dev  ## 100 rounds of kill -9 of real processes under load
