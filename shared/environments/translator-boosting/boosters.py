@@ -7,26 +7,31 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import chaining
 import estimator_outputs
 import estimator_parts
 import numpy as np
 import saved_file
 import tables
+from booster_estimator import BoosterEstimator
 from builder import Block, Builder, Table
 from categories import Categories, is_missing
+from description import Description
+from estimator_parts import package_of
 from forest import Converted
 from harness import Unsupported
+from saved_objects import SavedObjects, with_parameters
 
 
 @dataclass
 class Model:
     """A loaded model."""
 
-    package: str  # one of estimator_parts.BOOSTERS
-    model: Any  # a booster, or an estimator of this package or of scikit-learn
+    package: str  # one of estimator_parts.BOOSTERS; empty if only other models of the file have boosted trees
+    model: Any  # a booster, an estimator of this package or of scikit-learn, or a Chain
     trees: Any  # the booster or estimator itself, if the model has no other parts
     is_file: bool  # in the package's own format, or a pickled booster
-    how: dict[str, Any]
+    limits: list[str]  # facts that the certificate must name
 
     @property
     def module(self) -> Any:
@@ -34,46 +39,60 @@ class Model:
         return importlib.import_module(f"{self.package}_model")
 
 
-def load(path: Path) -> Model:
-    """Load a model. Raises Unsupported if it has no boosted trees."""
-    package = package_of(path)
-    if package:
-        saved_file.check_versions(path)
-        module = importlib.import_module(f"{package}_model")
-        try:
-            model = module.read(path)
-        except Exception as error:  # the packages' errors have no common class, and some include a stack
-            message = str(error).partition("Stack trace")[0]
-            raise Unsupported(f"{module.NAME} can't read {path.name}: {' '.join(message.split())[:500]}") from error
-        return _without_estimator(path, model, {"loaded_by": package, "untrusted_types": [], "limits": []})
-    model, how = saved_file.load(path)
-    if type(model).__name__ == "Booster":
-        return _without_estimator(path, model, how)
-    packages = map(_package, (model, *model.get_params().values()))
-    inside = [package for package in packages if package in estimator_parts.BOOSTERS]
-    if not inside:
-        raise Unsupported(f"{path.name} has no model of XGBoost, LightGBM or CatBoost")
+def read(path: Path) -> tuple[Any, dict[str, Any]]:
+    """The content of a file in any supported format, and how it was loaded. Raises Unsupported."""
+    package = _format_of(path)
+    if not package:
+        return saved_file.read(path)
+    saved_file.check_versions(path)
+    module = importlib.import_module(f"{package}_model")
+    try:
+        model = module.read(path)
+    except Exception as error:  # the packages' errors have no common class, and some include a stack
+        message = str(error).partition("Stack trace")[0]
+        raise Unsupported(f"{module.NAME} can't read {path.name}: {' '.join(message.split())[:500]}") from error
+    return model, {"loaded_by": package, "untrusted_types": [], "limits": []}
+
+
+def load(saved: SavedObjects, file: str, described: Description) -> Model:
+    """Load a model with the steps of its description. Raises Unsupported."""
+    saved.read(file, read)
+    model = saved.model(file, described.key)
+    packages = map(package_of, with_parameters(model))
+    package = next((one for one in packages if one in estimator_parts.BOOSTERS), "")
+    if not package and not described.key:
+        raise Unsupported(f"{file} has no model of XGBoost, LightGBM or CatBoost")
+    is_file = _is_booster(model) or bool(_format_of(saved.folder / file))
+    limits = _module(model).limits(model) if is_file and package == "xgboost" else []
+    trees = _only_trees(model, described, is_file=is_file)
+    if trees is None and is_file:
+        model = chaining.chained(model, _as_estimator(model), described, saved)
+    elif trees is None:
+        model = chaining.as_described(model, described, saved)
+    elif described.columns:
+        chaining.check_columns("the model", _as_estimator(trees), [one.name for one in described.columns])
+    return Model(package, model, trees, is_file, limits)
+
+
+def _only_trees(model: Any, described: Description, *, is_file: bool) -> Any:
+    """The booster or estimator, if the model has no other parts and takes only an array of numbers."""
+    if described.steps or described.sparse or any(one.has_texts for one in described.columns):
+        return None
     first, *others = estimator_parts.steps(model)
-    is_only_step = not others and _package(first) == inside[0]
-    alone = is_only_step and not categories(first) and not estimator_outputs.targets(first)
-    return Model(inside[0], model, first if alone else None, False, how)
+    if others or package_of(first) not in estimator_parts.BOOSTERS or categories(first):
+        return None
+    return first if is_file or not estimator_outputs.targets(first) else None
 
 
-def _without_estimator(path: Path, model: Any, how: dict[str, Any]) -> Model:
-    if known := categories(model):
-        names = estimator_parts.feature_names(model.get_booster() if hasattr(model, "get_booster") else model)
-        columns = ", ".join(names[at] if names else str(at) for at in known)[:500]
-        raise Unsupported(
-            f"{path.name} takes pandas categories in the columns {columns}, which only an estimator supports: "
-            "train an estimator such as LGBMClassifier or XGBRegressor, and save it with joblib"
-        )
-    found = Model(_package(model), model, model, True, how)
-    if hasattr(found.module, "limits"):
-        how["limits"] += found.module.limits(model)
-    return found
+def _as_estimator(model: Any) -> Any:
+    return BoosterEstimator(model, _module(model)) if _is_booster(model) else model
 
 
-def package_of(path: Path) -> str:
+def _is_booster(model: Any) -> bool:
+    return type(model).__name__ == "Booster"
+
+
+def _format_of(path: Path) -> str:
     """The package whose own format a file has, by its first bytes, or ""."""
     with path.open("rb") as file:
         start = file.read(64)
@@ -88,15 +107,15 @@ def package_of(path: Path) -> str:
 
 def converted(trees: Any, classes: list[Any], dtype: str, opset: int) -> Converted:
     """The trees of a booster or estimator, with features of `dtype` if the package compares in it."""
-    module = importlib.import_module(f"{_package(trees)}_model")
-    if _package(trees) != "lightgbm":
+    module = _module(trees)
+    if package_of(trees) != "lightgbm":
         dtype = "float32"
     return module.convert(module.inner(trees), classes, dtype, opset)
 
 
 def categories(model: Any) -> dict[int, list[Any]]:
     """The pandas categories that a booster or estimator was trained with, by feature."""
-    module = importlib.import_module(f"{_package(model)}_model")
+    module = _module(model)
     return module.categories(module.inner(model)) if hasattr(module, "categories") else {}
 
 
@@ -125,7 +144,7 @@ def answers(
     trees = trees or converted(estimator, estimator_outputs.labels(estimator), build.dtype, build.opset)
     build.limits += trees.limits
     features = block.name
-    is_xgboost = _package(estimator) == "xgboost"
+    is_xgboost = package_of(estimator) == "xgboost"
     if is_xgboost and block.sparse:  # before the cast, which turns tiny numbers into zeros
         features = _missing(build, features, 0.0, block.kind)
     features = build.cast(features, trees.dtype)
@@ -133,7 +152,7 @@ def answers(
         features = _missing(build, features, estimator.missing, trees.dtype)
     found = build.embed(trees.model, features=features)
     named = {one["method"]: name for one, name in zip(trees.outputs, found, strict=True)}
-    if raw and _package(estimator) == "lightgbm":
+    if raw and package_of(estimator) == "lightgbm":
         named["decision_function"] = build.embed(_sums(estimator, build), features=features)[0]
     return named
 
@@ -160,5 +179,5 @@ def _missing(build: Builder, features: str, number: float, dtype: str) -> str:
     return build.node("Where", equal, build.constant(np.array(np.nan, dtype=dtype)), features)
 
 
-def _package(model: Any) -> str:
-    return type(model).__module__.partition(".")[0]
+def _module(model: Any) -> Any:
+    return importlib.import_module(f"{package_of(model)}_model")

@@ -47,7 +47,7 @@ def inner(estimator: catboost.CatBoost) -> catboost.CatBoost:
 def convert(model: catboost.CatBoost, _: list[Any], __: str, opset: int) -> Converted:
     """Convert a model. Raises Unsupported."""
     graph, classes = _graph(model, opset), _classes(model)
-    return Converted(graph, outputs_of(bool(classes)), classes, _ranges(graph, model), CONVERTER, "float32")
+    return Converted(graph, outputs_of(bool(classes)), classes, _ranges(graph, model), "float32")
 
 
 def _classes(model: catboost.CatBoost) -> list[Any]:

@@ -33,7 +33,6 @@ class Converted:
     outputs: list[dict[str, str]]
     classes: list[Any]
     ranges: list[list[float]]  # of each feature
-    converter: tuple[str, str]  # its name and version
     dtype: str  # of the features
     limits: list[str] = field(default_factory=list)  # facts that the certificate must name
 
@@ -61,7 +60,7 @@ def convert(forest: Forest, dtype: str, opset: int) -> Converted:
         _check(tree, forest.width)
     inner = [(tree.feature[tree.feature >= 0], tree.value[tree.feature >= 0]) for tree in forest.trees]
     graph, outputs = _graph(forest, dtype, opset), outputs_of(forest.link in CLASSES)
-    return Converted(graph, outputs, forest.classes, ranges(forest.width, inner), CONVERTER, dtype, forest.limits)
+    return Converted(graph, outputs, forest.classes, ranges(forest.width, inner), dtype, forest.limits)
 
 
 def _check(tree: Tree, width: int) -> None:

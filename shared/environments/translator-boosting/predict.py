@@ -6,16 +6,25 @@ from pathlib import Path
 from typing import Any
 
 import boosters
+import class_names
+import description
 import estimator_answers
 import estimator_inputs
 import estimator_outputs
 import harness
 import numpy as np
+from saved_objects import SavedObjects
 
 
 def load(folder: Path, file: str) -> harness.Ready:
-    found = boosters.load(folder / file)
-    return lambda signature: _answer(found, signature)
+    saved = SavedObjects(folder)
+    saved.read(file, boosters.read)  # while the converter is still running
+
+    def ready(signature: dict[str, Any]) -> harness.Answer:
+        found = boosters.load(saved, file, description.read(signature["native"]["stated"]))
+        return class_names.naming(_answer(found, signature), signature["native"]["labels"])
+
+    return ready
 
 
 def _answer(found: boosters.Model, signature: dict[str, Any]) -> harness.Answer:
@@ -26,7 +35,7 @@ def _answer(found: boosters.Model, signature: dict[str, Any]) -> harness.Answer:
         data, outputs = features(arrays), signature["outputs"]
         return {one["name"]: estimator_outputs.native_answer(found.model, one["method"], data) for one in outputs}
 
-    if found.is_file and hasattr(found.module, "answer"):
+    if found.is_file and found.trees is not None and hasattr(found.module, "answer"):
         from_file = found.module.answer(found.model, signature["native"]["classes"])
         return lambda arrays: from_file(features(arrays))
     answer = estimator_answers.answer(found.model, signature) if found.trees is None else of_trees

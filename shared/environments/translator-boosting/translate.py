@@ -6,6 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import boosters
+import class_names
+import description
 import estimator_inputs
 import estimator_outputs
 import estimator_parts
@@ -13,6 +15,7 @@ import estimator_to_onnx
 import harness
 import skl2onnx
 from builder import Block, Builder
+from saved_objects import SavedObjects
 
 WHY = {
     "float32": "the native model compares in float32",
@@ -21,30 +24,44 @@ WHY = {
 
 
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
-    found = boosters.load(folder / file)
-    data, signature = _alone(found, options) if found.trees is not None else _inside(found, options)
-    about = {
-        "translator": "boosting",
+    described = description.read(options["stated"])
+    saved = SavedObjects(folder)
+    found = boosters.load(saved, file, described)
+    if found.trees is None:
+        data, signature = estimator_to_onnx.converted(found.model, options)
+    else:
+        data, signature = _alone(found, described, options)
+    signature = estimator_to_onnx.with_files(signature, saved, options["stated"])
+    signature["limits"] += found.limits
+    return data, {"translator": "boosting", **_about(found), **signature}
+
+
+def _about(found: boosters.Model) -> dict[str, str]:
+    """The framework and the converter."""
+    if not found.package:
+        return estimator_to_onnx.ABOUT
+    name, version = found.module.CONVERTER
+    if found.trees is None:
+        name = f"skl2onnx+{name}"
+        version = f"{skl2onnx.__version__}+{version}"
+    return {
         "framework": found.module.NAME,
         "framework_version": found.module.VERSION,
+        "converter": name,
+        "converter_version": version,
     }
-    limits = signature["limits"] + found.how["limits"]
-    return data, {**about, **signature, **found.how, "limits": limits}
 
 
-def _inside(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
-    data, signature = estimator_to_onnx.converted(found.model, options)
-    name, version = found.module.CONVERTER
-    about = {"converter": f"skl2onnx+{name}", "converter_version": f"{skl2onnx.__version__}+{version}"}
-    return data, {**about, **signature, "native": {"classes": signature["classes"]}}
-
-
-def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
+def _alone(
+    found: boosters.Model, described: description.Description, options: dict[str, Any]
+) -> tuple[bytes, dict[str, Any]]:
     opset, stated = options.get("opset") or estimator_to_onnx.NEWEST_OPSET, options["stated"]
     estimator_to_onnx.check_opset(opset)
     native = "float64" if found.package == "lightgbm" else "float32"
     dtype = options["dtype"] or native
-    classes = list(stated.get("classes") or []) if found.is_file else estimator_outputs.labels(found.trees)
+    classes = estimator_outputs.labels(found.trees)
+    if found.is_file:
+        classes = [] if described.labels else list(stated.get("classes") or [])
     trees = boosters.converted(found.trees, classes, dtype, opset)
     names = [str(one.get("name") or "") for one in stated.get("inputs", [])]
     name = names[0] if len(names) == 1 and names[0] else "X"
@@ -53,19 +70,18 @@ def _alone(found: boosters.Model, options: dict[str, Any]) -> tuple[bytes, dict[
     build = Builder(dtype, opset)
     answers = boosters.answers(build, found.trees, [Block(name, len(trees.ranges), dtype)], trees)
     typed = _typed_classes(found, classes) if trees.classes else []
-    graph = estimator_to_onnx.finished(build, inputs, trees.outputs, answers, typed or trees.classes)
+    named = class_names.named(build, answers, typed or trees.classes, stated)
+    graph = estimator_to_onnx.finished(build, inputs, trees.outputs, named.answers, named.classes)
     signature = {
-        "converter": trees.converter[0],
-        "converter_version": trees.converter[1],
         "model": type(found.trees).__name__,
         "dtype": dtype,
         "dtype_reason": "requested" if options["dtype"] else WHY[native],
         "inputs": inputs,
         "outputs": trees.outputs,
-        "classes": trees.classes,
-        "features": estimator_parts.feature_names(found.trees),
+        "classes": list(map(estimator_outputs.json_label, named.classes)) if named.labels else trees.classes,
+        "features": [one.name for one in described.columns] or estimator_parts.feature_names(found.trees),
         "limits": build.limits,
-        "native": {"classes": trees.classes},
+        "native": {"classes": trees.classes, "labels": named.labels},
     }
     return graph.SerializeToString(deterministic=True), signature
 

@@ -1,7 +1,7 @@
 """Collects the facts that a fitted scikit-learn model has about its input columns.
 
 The facts of a column are `used`, and optionally `values` (its Categories) and hints for generating values: `range`,
-`between` or `text`. An unused column has no facts.
+`between` or `text`. `has_texts` means that the model's description states so. An unused column has no facts.
 """
 
 from __future__ import annotations
@@ -10,7 +10,17 @@ from typing import Any
 
 import numpy as np
 from categories import Categories, is_missing
-from estimator_parts import column_names, indices, inner_estimators, pandas_categories, parts_of, passed_columns, steps
+from chain import Chain, Step
+from description import StatedColumn
+from estimator_parts import (
+    column_names,
+    fitted_width,
+    indices,
+    inner_estimators,
+    pandas_categories,
+    passed_columns,
+    steps,
+)
 
 Facts = dict[str, Any]
 Bounds = tuple[Any, Any]  # the lowest and the highest value of each column
@@ -24,10 +34,11 @@ def columns_of(model: Any, width: int | None = None) -> list[Facts]:
     """The facts about each input column that the fitted steps know; an unused column has none."""
     from sklearn.utils.validation import check_is_fitted
 
-    first = steps(model)[0]
     if width is None:
-        check_is_fitted(first)
-        width = _width(model)
+        first = steps(model)[0]
+        if hasattr(first, "fit"):
+            check_is_fitted(first)
+        width = width_of(model)
     found: list[Facts] = [{"used": True} for _ in range(width)]
     origins: list[int | None] = list(range(width))  # of the columns that a step receives; None for computed ones
     for step in steps(model):
@@ -40,7 +51,14 @@ def columns_of(model: Any, width: int | None = None) -> list[Facts]:
         origins = [None if at is None else origins[at] for at in passed_columns(step, len(origins))]
         if all(origin is None for origin in origins):
             break
+    if isinstance(model, Chain):
+        for facts, column in zip(found, model.columns, strict=False):
+            _add_stated(facts, column)
     return found
+
+
+def width_of(model: Any) -> int:
+    return fitted_width(model) or 1  # text, or the single column of IsotonicRegression
 
 
 def categories_of(facts: Facts) -> Categories:
@@ -68,15 +86,16 @@ def _merge(mine: Facts, theirs: Facts) -> None:
     mine.update({key: value for key, value in theirs.items() if key not in mine})
 
 
-def _width(model: Any) -> int:
-    for one in (model, *parts_of(model)):
-        width = getattr(one, "n_features_in_", None)
-        if width is not None:
-            return int(width)
-    return 1  # text, or the single column of IsotonicRegression
+def _add_stated(facts: Facts, column: StatedColumn) -> None:
+    """The stated type counts only where the fitted steps know no values."""
+    if facts and column.has_texts and not categories_of(facts).known:
+        facts["has_texts"] = True
 
 
 def _of_step(step: Any, width: int) -> list[Facts]:
+    if isinstance(step, Step):
+        taken = dict(zip(step.positions, columns_of(step.transformer, len(step.positions)), strict=True))
+        return [taken.get(at, {"used": True}) for at in range(width)]
     if hasattr(step, "transformers_"):
         return _of_column_transformer(step, width)
     found = _of_inner_estimators(step, width)
@@ -88,6 +107,8 @@ def _of_step(step: Any, width: int) -> list[Facts]:
         return [{"used": True, "text": some(sorted(getattr(step, "vocabulary_", {})))}] * width
     if hasattr(step, "categories_"):
         return [{"used": True, "values": Categories(seen=list(one))} for one in step.categories_]
+    if type(step).__name__ in ("LabelEncoder", "LabelBinarizer"):
+        return [{"used": True, "values": Categories(seen=list(step.classes_))}]
     if type(step).__name__ == "CategoricalNB":
         return [{"used": True, "values": Categories(seen=range(count))} for count in step.n_categories_]
     if type(step).__name__ == "SimpleImputer":

@@ -8,11 +8,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 from categories import EMPTY, MISSING, Categories, is_duration
+from chain import Step
 from column_facts import Facts, categories_of, columns_of, some
-from estimator_parts import pandas_categories, parts_of, trained_names
+from description import STRINGS
+from estimator_parts import pandas_categories, parts_of, steps, trained_names
 from harness import Unsupported
 
-STRINGS = ("str", "string", "object")
 _HINTS = ("range", "between", "text")
 
 
@@ -80,7 +81,9 @@ def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
     """For each input of texts, how its columns are read from files (polyshare.data.text_inputs)."""
     rules: dict[str, list[dict[str, Any]]] = {}
     for one in found:
-        if one.input is None or one.input["dtype"] != "string" or are_plain(found):
+        if one.input is None or one.input["dtype"] != "string":
+            continue
+        if are_plain(found) and not one.name:
             continue
         rule: dict[str, Any] = {"column": one.name} if one.name and not one.is_separate else {}
         if one.values.are_dates:
@@ -181,7 +184,7 @@ def _described(facts: Facts) -> dict[str, Any]:
     """The hints of a column, and its dtype unless it has floating-point numbers."""
     found = {key: facts[key] for key in _HINTS if key in facts}
     values = categories_of(facts)
-    if "text" in facts:
+    if "text" in facts or "has_texts" in facts:
         found["dtype"] = "string"
     elif values.dtype == "string":
         gaps = [MISSING] if values.takes_gaps else []
@@ -213,8 +216,11 @@ def _joint_input(facts: list[Facts], dtype: str) -> dict[str, Any]:
 def _is_separate(model: Any, facts: list[Facts]) -> bool:
     """Whether each column is an input of its own: they differ in type, or the model selects some by name."""
     kinds = {_described(one).get("dtype") for one in facts if one}
-    return len(kinds) > 1 or (trained_names(model) is not None and any(_selects(one) for one in parts_of(model)))
+    parts = [*parts_of(model), *(one for one in steps(model) if isinstance(one, Step))]
+    return len(kinds) > 1 or (trained_names(model) is not None and any(map(_selects, parts)))
 
 
 def _selects(step: Any) -> bool:
+    if isinstance(step, Step):
+        return len(step.positions) < step.width or any(map(_selects, parts_of(step.transformer)))
     return hasattr(step, "transformers_") or bool(pandas_categories(step))

@@ -46,7 +46,7 @@ def labels(model: Any) -> list[Any]:
     classes = getattr(model, "classes_", None)
     if classes is None or targets(model):
         return []
-    return [_label(one) for one in classes]
+    return [json_label(one) for one in classes]
 
 
 def label_dtype(classes: Iterable[Any]) -> str:
@@ -92,7 +92,7 @@ def native_answer(model: Any, method: str, data: Any) -> Any:
     return found
 
 
-def _label(value: Any) -> Any:
+def json_label(value: Any) -> Any:
     """A class as a JSON value. Booleans and whole floats are integers: the label's dtype tells them apart."""
     label = plain(value)
     is_whole = isinstance(label, bool | float) and label == int(label)

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
+from chain import Chain, Step
 
 BOOSTERS = ("xgboost", "lightgbm", "catboost")
 
@@ -15,11 +16,21 @@ def steps(model: Any) -> list[Any]:
 
     Samplers of imbalanced-learn are left out: they act only in training.
     """
+    if isinstance(model, Chain):
+        return [*model.before, *steps(model.model)]
     if hasattr(model, "best_estimator_"):
         return steps(model.best_estimator_)
     if hasattr(model, "steps"):
         return [inner for _, step in model.steps if step not in (None, "passthrough") for inner in steps(step)]
     return [] if hasattr(model, "fit_resample") else [model]
+
+
+def name_of(step: Any) -> str:
+    return type(step.transformer if isinstance(step, Step) else step).__name__
+
+
+def package_of(model: Any) -> str:
+    return type(model).__module__.partition(".")[0]
 
 
 def parts_of(model: Any) -> Iterable[Any]:
@@ -48,6 +59,10 @@ def passed_columns(step: Any, width: int) -> list[int | None]:
 
     The list is empty if the step passes on no column.
     """
+    if isinstance(step, Step):
+        outputs = _passed_by_all(steps(step.transformer), step.positions) or [None] * step.outputs
+        origins = [*range(width), *outputs]
+        return [origins[at] for at in step.order]
     if type(step).__name__ == "SimpleImputer":
         flags = len(step.indicator_.features_) if step.add_indicator else 0
         return [*kept_by_imputer(step), *[None] * flags]
@@ -84,10 +99,22 @@ def _keeps_columns(step: Any) -> bool:
     return (kind == "SimpleImputer" and not step.add_indicator) or (kind == "FunctionTransformer" and step.func is None)
 
 
+def fitted_width(model: Any) -> int | None:
+    """The number of columns that a model takes; None if it takes a vector, as of texts."""
+    for one in (model, *parts_of(model)):
+        if package_of(one) == "catboost":  # its files lose n_features_in_
+            return len(one.feature_names_)
+        if width := getattr(one, "n_features_in_", None):
+            return int(width)
+    return None
+
+
 def trained_names(model: Any) -> list[str] | None:
     """The names of the columns that the model was trained with, if it knows them."""
+    if isinstance(model, Chain):
+        return [one.name for one in model.columns] or None
     for one in parts_of(model):
-        if type(one).__module__.partition(".")[0] not in BOOSTERS or pandas_categories(one):
+        if package_of(one) not in BOOSTERS or pandas_categories(one):
             names = getattr(one, "feature_names_in_", getattr(one, "feature_name_", None))  # or an older LightGBM's
             if names is not None:
                 return [str(name) for name in names]
@@ -96,6 +123,8 @@ def trained_names(model: Any) -> list[str] | None:
 
 def feature_names(model: Any) -> list[str]:
     """The names of the columns that a model or a booster was fitted on; none if they are only numbers."""
+    if isinstance(model, Chain):
+        return [one.name for one in model.columns]
     own = (getattr(model, name, None) for name in ("feature_names_in_", "feature_names", "feature_names_"))
     names: Any = next((one for one in own if one is not None), [])
     if hasattr(model, "feature_name"):  # LightGBM's booster
@@ -128,7 +157,7 @@ def indices(spec: Any, names: list[str]) -> list[int]:
 
 def pandas_categories(step: Any) -> dict[int, list[Any]]:
     """The pandas categories that boosted trees were trained with, by column."""
-    if type(step).__module__.partition(".")[0] not in BOOSTERS:
+    if package_of(step) not in BOOSTERS:
         return {}
     import boosters  # only the environment translator-boosting has it
 

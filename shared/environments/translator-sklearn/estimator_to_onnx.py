@@ -7,6 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import chaining
+import class_names
+import description
 import estimator_inputs
 import estimator_outputs
 import estimator_parts
@@ -14,28 +17,40 @@ import estimators
 import harness
 import numpy as np
 import onnx
-import saved_file
 import skl2onnx
 import sklearn
 from builder import KINDS, Block, Builder, Table
 from onnx import helper
+from saved_objects import SavedObjects
 
 NEWEST_OPSET = 22  # of skl2onnx 1.20.0
 OLDEST_OPSET = 13  # of our own parts
+ABOUT = {
+    "framework": "scikit-learn",
+    "framework_version": sklearn.__version__,
+    "converter": "skl2onnx",
+    "converter_version": skl2onnx.__version__,
+}
 
 
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
-    model, how = saved_file.load(folder / file)
+    described = description.read(options["stated"])
+    saved = SavedObjects(folder)
+    model = chaining.as_described(saved.model(file, described.key), described, saved)
     data, signature = converted(model, options)
-    about = {
-        "translator": "sklearn",
-        "framework": "scikit-learn",
-        "framework_version": sklearn.__version__,
-        "converter": "skl2onnx",
-        "converter_version": skl2onnx.__version__,
-        "stages": True,
+    return data, {"translator": "sklearn", "stages": True, **ABOUT, **with_files(signature, saved, options["stated"])}
+
+
+def with_files(signature: dict[str, Any], saved: SavedObjects, stated: dict[str, Any]) -> dict[str, Any]:
+    """The signature with the facts about the loaded files, and with the description that the native run needs."""
+    how = saved.how()
+    return {
+        **signature,
+        **how,
+        "limits": signature["limits"] + how["limits"],
+        "unused": saved.unused(signature["native"]["labels"] or signature["classes"]),
+        "native": {**signature["native"], "stated": description.own_fields(stated)},
     }
-    return data, {**about, **signature, **how, "limits": signature["limits"] + how["limits"]}
 
 
 def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any]]:
@@ -51,21 +66,23 @@ def converted(model: Any, options: dict[str, Any]) -> tuple[bytes, dict[str, Any
     classes = estimator_outputs.labels(model) if outputs[0]["role"] == "label" else []
     targets = estimator_outputs.targets(model)
     typed = list(model.classes_) if classes else []  # booleans and floats keep their type
-    graph = finished(build, inputs, outputs, answers, typed, targets)
+    named = class_names.named(build, answers, typed, options["stated"])
+    graph = finished(build, inputs, outputs, named.answers, named.classes, targets)
     reason = "requested" if options["dtype"] else "the native model computes in float64"
     if build.narrow:
         reason += f"; the converter supports only float32 for {', '.join(dict.fromkeys(build.narrow))}"
     signature = {
-        "model": " > ".join(type(step).__name__ for step in estimator_parts.steps(model))[:500],
+        "model": " > ".join(map(estimator_parts.name_of, estimator_parts.steps(model)))[:500],
         "dtype": dtype,
         "dtype_reason": reason,
         "inputs": inputs,
         "outputs": outputs,
-        "classes": classes,
+        "classes": list(map(estimator_outputs.json_label, named.classes)),
         "features": estimator_parts.feature_names(model),
         "limits": build.limits + estimator_inputs.limits(columns),
         "texts": estimator_inputs.text_rules(columns),
         "reads_cells": True,
+        "native": {"labels": named.labels},
     }
     return graph.SerializeToString(deterministic=True), signature
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import copy
 import itertools
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import Any
 
 import baselines
@@ -23,6 +24,7 @@ import neighbours
 import numpy as np
 import tree_classifiers
 from builder import Block, Builder, Table
+from chain import Chain
 from class_labels import OUTLIER_AND_INLIER, Answers, classified, decided, label, largest, second_if
 from harness import Unsupported
 from tables import function, naming, transform
@@ -30,11 +32,19 @@ from tables import function, naming, transform
 
 def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> Answers:
     """The answers of a fitted model; `raw` ones include decision_function. Raises Unsupported."""
+    if isinstance(model, Chain):
+        return answers(build, model.model, _prepared(build, model, table), raw=raw)
     *before, last = estimator_parts.steps(model)
     for step in before:
         table = transform(build, step, table)
     with naming(last):
         return _of_last_step(build, _without_sampling(last), table, raw=raw)
+
+
+def _prepared(build: Builder, chain: Chain, table: Table) -> Table:
+    for step in chain.before:
+        table = transform(build, step, table)
+    return [replace(block, sparse=chain.is_sparse) for block in table]
 
 
 def _without_sampling(model: Any) -> Any:
@@ -47,7 +57,7 @@ def _without_sampling(model: Any) -> Any:
 
 
 def _of_last_step(build: Builder, last: Any, table: Table, *, raw: bool) -> Answers:
-    if type(last).__module__.partition(".")[0] in estimator_parts.BOOSTERS:
+    if estimator_parts.package_of(last) in estimator_parts.BOOSTERS:
         import boosters  # only the environment translator-boosting has it
 
         found = boosters.answers(build, last, table, raw=raw)

@@ -13,35 +13,53 @@ with lasting_imports():
     import scipy.special  # noqa: F401
 
     # isort: split
+    import chaining
+    import class_names
+    import description
     import estimator_answers
     import estimator_inputs
     import estimator_parts
     import harness
-    import saved_file
+    from chain import Chain, as_frame
+    from saved_objects import SavedObjects
 
 
 def load(folder: Path, file: str) -> harness.Ready:
-    model, _ = saved_file.load(folder / file)
-    return partial(estimator_answers.answer, model)
+    saved = SavedObjects(folder)
+    saved.read(file)  # while the converter is still running
+
+    def ready(signature: dict[str, Any]) -> harness.Answer:
+        answer = estimator_answers.answer(_model(saved, file, signature), signature)
+        return class_names.naming(answer, signature["native"]["labels"])
+
+    return ready
 
 
 def stages(folder: Path, file: str) -> harness.Ready:
+    return lambda signature: partial(_stages, _model(SavedObjects(folder), file, signature), signature)
+
+
+def _model(saved: SavedObjects, file: str, signature: dict[str, Any]) -> Any:
+    described = description.read(signature["native"]["stated"])
+    return chaining.as_described(saved.model(file, described.key), described, saved)
+
+
+def _stages(model: Any, signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
     """The output of each step of a pipeline, including the scores of the last one."""
-    model, _ = saved_file.load(folder / file)
-    *before, last = estimator_parts.steps(model)
-
-    def answer(signature: dict[str, Any], arrays: harness.Arrays) -> dict[str, Any]:
-        columns = estimator_inputs.columns(model, signature["inputs"])
-        data = estimator_inputs.native_batch(columns, estimator_inputs.split(columns, arrays))
-        found = {}
-        for position, step in enumerate(before, 1):
-            data = found[f"{position} {type(step).__name__}"] = step.transform(data)
-        for method in ("transform", "decision_function", "predict_proba", "predict"):
-            if hasattr(last, method):
-                found[f"{len(before) + 1} {type(last).__name__}.{method}"] = getattr(last, method)(data)
-        return found
-
-    return lambda signature: partial(answer, signature)
+    columns = estimator_inputs.columns(model, signature["inputs"])
+    data = estimator_inputs.native_batch(columns, estimator_inputs.split(columns, arrays))
+    steps = estimator_parts.steps(model)
+    found = {}
+    for position, step in enumerate(steps, 1):
+        if isinstance(model, Chain) and position == len(model.before) + 1:
+            data = model.feed(as_frame(data))
+        if position < len(steps):
+            data = found[f"{position} {estimator_parts.name_of(step)}"] = step.transform(data)
+    last = steps[-1]
+    for method in ("transform", "decision_function", "predict_proba", "predict"):
+        if hasattr(last, method):
+            found[f"{len(steps)} {type(last).__name__}.{method}"] = getattr(last, method)(data)
+    return found
 
 
 if __name__ == "__main__":

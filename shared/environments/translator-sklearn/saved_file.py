@@ -1,9 +1,10 @@
-"""Loads an estimator from a skops, joblib or pickle file. Loading runs the file's code, so use a sandbox."""
+"""Loads a skops, joblib or pickle file. Loading runs the file's code, so use a sandbox."""
 
 from __future__ import annotations
 
 import importlib
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -13,16 +14,10 @@ from harness import Unsupported, caveats
 from polyshare.pickles import versions
 from polyshare.starting import lasting_imports
 
-
-def load(path: Path) -> tuple[Any, dict[str, Any]]:
-    """The estimator in a skops, joblib or pickle file, and how it was loaded. Raises Unsupported."""
-    model, how = _read(path)
-    if not (hasattr(model, "get_params") and hasattr(model, "fit")) and type(model).__name__ != "Booster":
-        raise Unsupported(f"{path.name} holds a {type(model).__name__}, not a scikit-learn estimator or pipeline")
-    return model, how
+Reader = Callable[[Path], tuple[Any, dict[str, Any]]]
 
 
-def _read(path: Path) -> tuple[Any, dict[str, Any]]:
+def read(path: Path) -> tuple[Any, dict[str, Any]]:
     """The object in a file, and how it was loaded. Raises Unsupported."""
     warnings.filterwarnings("ignore")
     limits = check_versions(path)

@@ -18,14 +18,21 @@ import pandas as pd
 import texts
 from builder import Block, Builder, Table
 from categories import is_missing, missing_name
+from chain import Step, as_frame
 from harness import Unsupported
 from scipy.sparse import csr_matrix, issparse
+
+_UNKNOWN_LABEL = "A LabelEncoder refuses an unknown category, but the ONNX file gives it the code 0."
 
 
 def transform(build: Builder, step: Any, table: Table) -> Table:
     """The table after a fitted transformer. Raises Unsupported."""
     if step is None or isinstance(step, str):  # "passthrough"
         return table
+    if isinstance(step, Step):
+        outputs = transform(build, step.transformer, build.pick(table, step.positions))
+        dense = [replace(block, sparse=False) for block in outputs]
+        return build.pick([*table, *dense], step.order)
     if hasattr(step, "steps"):
         for inner in estimator_parts.steps(step):
             table = transform(build, inner, table)
@@ -148,6 +155,18 @@ def _encoded(build: Builder, step: Any, table: Table) -> Table:
         index = category_index(build, block, known)
         found.append(Block(build.node("Gather", build.number(answers), index), size, build.dtype))
     return found
+
+
+def _label_encoded(build: Builder, step: Any, table: Table) -> Table:
+    """Like `_encoded`, for an encoder of labels that was used on a feature."""
+    (block,) = table
+    known = as_frame(step.transform(step.classes_)).to_numpy()
+    size = known.shape[1]
+    unknown = np.full(size, getattr(step, "neg_label", 0))
+    if type(step).__name__ == "LabelEncoder" and _UNKNOWN_LABEL not in build.limits:
+        build.limits.append(_UNKNOWN_LABEL)
+    index = category_index(build, block, step.classes_)
+    return [Block(build.node("Gather", build.number(np.vstack([unknown, known])), index), size, build.dtype)]
 
 
 def _unknown(known: np.ndarray) -> np.ndarray:
@@ -273,6 +292,8 @@ _CONVERTERS: dict[str, Callable[[Builder, Any, Table], Table]] = {
     "OneHotEncoder": _encoded,
     "OrdinalEncoder": _encoded,
     "TargetEncoder": _encoded,
+    "LabelEncoder": _label_encoded,
+    "LabelBinarizer": _label_encoded,
     "FunctionTransformer": _computed,
     "KBinsDiscretizer": _binned,
     "Normalizer": lambda build, step, table: [texts.scaled(build, step, build.joined(table))],
