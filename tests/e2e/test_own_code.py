@@ -9,6 +9,8 @@ from pathlib import Path
 import httpx
 import pytest
 
+from polyshare.errors import Mismatch
+from polyshare.verify.document import signed_by
 from tests.support import releases, wheels
 from tests.support.machine import Machine
 
@@ -108,3 +110,22 @@ def test_unusual_output_names_do_not_cost_the_model(stack: Machine, add: tuple[s
     assert seen(stack, "local/unusual") == ["1"]
     assert len(list((stack.home / "local/unusual").iterdir())) == len(names) + 3
     stack.polyshare("reproduce", "local/unusual")
+
+
+def test_arguments_are_signed_and_repeated(stack: Machine, add: tuple[str, ...], code: Path, sign: str) -> None:
+    (code / "train.py").write_text("import sys; print(*sys.argv[1:], file=open('seen', 'w'))")  # in its working folder
+    done = stack.polyshare(*add, sign, "--name=literal", "--no-observe", "--", "fit", "--name", "$HOME")
+    assert "the model was taken from the working folder: seen" in done.stdout
+    like = stack.json(*add[:6], "--like", "local/literal", sign)["id"]
+    assert seen(stack, like) == ["fit", "--name", "$HOME"]
+    assert "fit --name '$HOME'" in stack.polyshare("show", like).stdout
+    stack.polyshare("reproduce", like)
+    stack.polyshare("verify", like, environ=releases.environ(releases.RELEASES[2]))
+    with stack.client() as client:
+        document = client.document(like)
+    assert document.request.request["observe"] is False
+    for forged in (["other"], []):
+        document.request.request["arguments"] = forged
+        with pytest.raises(Mismatch, match="other arguments"):
+            signed_by(document)
+    assert "takes no arguments" in stack.polyshare(*add[:7], "--", "fit", expect=1).stderr

@@ -91,6 +91,8 @@ class JobDocument(Struct, kw_only=True):
     program: str | None = None
     contract: int = 1
     """The revision of the interface of training code."""
+    arguments: list[str] = []
+    observe: bool = True
     parameters: dict[str, Any] = {}
     limits: dict[str, int | float] = {}
     estimates: dict[str, int] = {}

@@ -85,6 +85,10 @@ class RegisterModel(Registration, kw_only=True):
     allow_revoked: bool = False
     translate: bool = True
     """Whether to translate the trained model to ONNX."""
+    arguments: list[str] = []
+    """Literal arguments of the program or the image. They replace the argument `train`."""
+    observe: bool = True
+    """Whether to observe the program, to describe its model for the translation."""
 
 
 class Environment(Struct):

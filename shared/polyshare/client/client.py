@@ -193,6 +193,8 @@ class Client:
         program: str | None = None,
         requirements: str | PathLike[str] | None = None,
         parameters: Mapping[str, Any] | None = None,
+        arguments: Sequence[str] | None = None,
+        observe: bool | None = None,
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
@@ -229,6 +231,8 @@ class Client:
             requirements: A file with packages to install. Raises Invalid if they can't be resolved.
                 Default: `requirements.txt` in `source`, with a warning instead.
             parameters: Hyperparameters. A list or tuple becomes JSON text.
+            arguments: Literal arguments of the program or the image, such as `["fit", "--lr", "0.1"]`.
+            observe: Observe the program, to describe its model for the translation. Default: True, or as in `like`.
             cpus: The number of cores. It can change the model's bytes.
             gpus: The number of whole GPUs.
             gpu_type: One of the operator's GPU types. Default: the first.
@@ -241,6 +245,8 @@ class Client:
             "image": image,
             "resume": resume,
             "program": program,
+            "arguments": arguments,
+            "observe": observe,
             "seconds": seconds,
             "memory": memory,
             "disk": disk,
@@ -268,6 +274,8 @@ class Client:
         program: str | None = None,
         requirements: str | PathLike[str] | None = None,
         parameters: Mapping[str, Any] | None = None,
+        arguments: Sequence[str] | None = None,
+        observe: bool | None = None,
         seconds: int | None = None,
         memory: int | None = None,
         disk: int | None = None,
@@ -297,6 +305,8 @@ class Client:
             program: The file in `source` to run.
             requirements: A file with packages to install.
             parameters: Hyperparameters.
+            arguments: Literal arguments of the program or the image.
+            observe: Observe the program.
             cpus: The number of cores.
             gpus: The number of this machine's GPUs.
         """
@@ -306,7 +316,15 @@ class Client:
         from polyshare.client.registration.training import Code, Training, plan
 
         limits = {"seconds": seconds, "memory": memory, "disk": disk, "cpus": cpus, "gpus": gpus}
-        options = {"image": image, "resume": resume, "program": program, "allow_revoked": allow_revoked, **limits}
+        options = {
+            "image": image,
+            "resume": resume,
+            "program": program,
+            "arguments": arguments,
+            "observe": observe,
+            "allow_revoked": allow_revoked,
+            **limits,
+        }
         training = Training(like, dataset, inputs or {}, parameters or {}, options)
         code = Code(source, requirements, Selection(include, exclude), follow_links)
         progress = progress or default_progress()

@@ -18,7 +18,8 @@ TRAINING_SCHEMA: Final = "polyshare/training/1"
 TRANSLATION_SCHEMA: Final = "polyshare/translation/1"
 EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
 # The `contract` of new trainings. In 1, a source was read-only, started in the home folder and got only `train`.
-CONTRACT_REVISION: Final = 2
+# In 2, nothing ran after the program, and most programs got `train`. See jobs.launcher.
+CONTRACT_REVISION: Final = 3
 
 
 class _Source(TypedDict, total=False):
@@ -42,6 +43,8 @@ class TrainingCode(_Source):
 
     program: str | None  # None if the environment's own trainer runs
     contract: NotRequired[int]  # the revision of the interface of training code; 1 if it is absent
+    arguments: NotRequired[list[str]]  # for the program or the image, as the registrant wrote them
+    observe: NotRequired[Literal[False]]  # since revision 3, a program is observed if this is absent
 
 
 class GpuChoice(TypedDict, total=False):

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from polyshare.advice import shell
 from polyshare.errors import Invalid
 
 _NOTEBOOK = ".ipynb"
+_MOST_ARGUMENTS = 1000
+_MOST_ARGUMENT_BYTES = 32 * 1024
 
 
 def check_program(program: str, paths: Collection[str] | None) -> None:
@@ -27,6 +29,23 @@ def check_program(program: str, paths: Collection[str] | None) -> None:
         if path in paths:
             raise Invalid(f"{problem}, such as {path}")
     raise Invalid(problem)
+
+
+def check_arguments(arguments: Sequence[str], image: str, *, has_source: bool) -> None:
+    """Raises Invalid unless a training can take these literal arguments."""
+    if not isinstance(arguments, list | tuple) or not all(isinstance(word, str) for word in arguments):
+        raise Invalid('arguments must be a list of texts, such as ["--epochs", "5"]')
+    if arguments and not has_source and not image.startswith("oci:"):
+        raise Invalid("a built-in trainer takes no arguments: use --param NAME=VALUE, or add --source")
+    try:
+        data = "".join(arguments).encode()
+    except UnicodeError as error:
+        raise Invalid("an argument is not valid Unicode") from error
+    if b"\0" in data:
+        raise Invalid("an argument contains a NUL character")
+    if len(arguments) > _MOST_ARGUMENTS or len(data) > _MOST_ARGUMENT_BYTES:
+        limit = f"{_MOST_ARGUMENTS} arguments of {_MOST_ARGUMENT_BYTES} bytes together"
+        raise Invalid(f"a training has at most {limit}: move long values to a file of the source")
 
 
 def _notebook(path: str) -> Invalid:

@@ -2,7 +2,8 @@
 
 A signature is a field of an asset's metadata: an SSH signature (OpenSSH's PROTOCOL.sshsig) by an Ed25519 key in the
 namespace `polyshare`, over the RFC 8785 form of kind, organisation, name, metadata and content root. For a training,
-that root is of its environment, inputs, parameters and code.
+that root is of its environment, inputs, parameters and code. If a training has literal arguments, its metadata have the
+field `signed_arguments`, with the SHA-256 of their RFC 8785 form. So verifiers that don't know arguments accept it too.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 import base64
 import binascii
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import rfc8785
@@ -18,6 +19,7 @@ import rfc8785
 from polyshare.errors import Invalid, Mismatch
 
 FIELD = "signature"
+ARGUMENTS_FIELD = "signed_arguments"
 NAMESPACE = "polyshare"
 _KEY_TYPE = b"ssh-ed25519"
 _FIELD = 2**255 - 19  # of Ed25519's coordinates
@@ -40,6 +42,11 @@ def statement(kind: str, organisation: str, name: str | None, metadata: Mapping[
 def training_root(request: Mapping[str, Any]) -> bytes:
     """What a registrant signs of a training's request: not its limits, which the registry may set."""
     return hashlib.sha256(rfc8785.dumps({field: request.get(field) for field in _TRAINING})).digest()
+
+
+def arguments_digest(arguments: Sequence[str] | None) -> str | None:
+    """The value of ARGUMENTS_FIELD for a training's literal arguments; None if it has none."""
+    return hashlib.sha256(rfc8785.dumps(arguments)).hexdigest() if arguments else None
 
 
 def signing_key(signature: str, signed: bytes) -> bytes:

@@ -11,15 +11,17 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from polyshare.api import JobDocument
 from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
-from polyshare.jobs.launcher import install
+from polyshare.jobs import validation_channel
+from polyshare.jobs.launcher import install, plan
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
@@ -91,6 +93,12 @@ class Invocation:
     parameters: Mapping[str, Any] = field(default_factory=dict)
     program: str | None = None
     revision: int = 1  # see job_request.CONTRACT_REVISION
+    arguments: Sequence[str] = ()
+    observe: bool = True
+
+    @classmethod
+    def of(cls, document: JobDocument) -> Invocation:
+        return cls(document.parameters, document.program, document.contract, document.arguments, document.observe)
 
 
 def training(
@@ -99,27 +107,46 @@ def training(
     """Set up the run of a training whose inputs are in `layout`. Raises Invalid."""
     parameters, program = invocation.parameters, invocation.program
     named = [name for name in channels if name != CODE and not (name == PACKAGES and layout.has_packages)]
+    if invocation.revision >= 3:
+        words = json.dumps([*invocation.arguments, *parameters.values()])
+        if validation_channel.supply(layout.data, layout.code, words):
+            named.append(validation_channel.NAME)
     write_config(layout, parameters, named)
     variables = environ(parameters, named, limits, program, code=layout.code.is_dir())
     if limits.gpus and environment.reference.startswith("uv:"):
         variables["LD_LIBRARY_PATH"] = "/usr/local/nvidia/lib64"  # GKE mounts the driver outside the linker's path
     run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
     run = replace(run, grace_seconds=GRACE_SECONDS)
-    if layout.code.is_dir() and invocation.revision > 1 and run.command[0] == "python":
+    if environment.reference.startswith("oci:"):
+        run = replace(run, command=tuple(invocation.arguments) or run.command)
+    elif layout.code.is_dir() and invocation.revision > 1:
         writable = tuple(replace(one, writable=True) if one.host == layout.code else one for one in run.mounts)
         used = scratch.measure([layout.code], Limits(disk_bytes=sys.maxsize, files=sys.maxsize))
         limits = replace(limits, disk_bytes=limits.disk_bytes + used.size, files=limits.files + used.files)
-        return _launched(replace(run, mounts=writable, limits=limits), layout, "source", program or DEFAULT_PROGRAM)
+        return _of_source(replace(run, mounts=writable, limits=limits), layout, invocation)
     return with_packages(run, layout)
 
 
-def with_packages(run: Run, layout: JobFolders) -> Run:
-    """A run that first installs the job's packages, if it has any. Raises Invalid for an image."""
+def with_packages(run: Run, layout: JobFolders, *, last: bool = False) -> Run:
+    """A run that first installs the job's packages, if it has any. Raises Invalid for an image.
+
+    With `last`, the packages only fill in the distributions that the environment lacks.
+    """
     if not layout.has_packages:
         return run
     if run.environment.reference.startswith("oci:"):
         raise Invalid(f"an oci: image must contain its packages: use a uv: environment, or leave out {PACKAGES}")
-    return _launched(run, layout, *run.command)
+    return _launched(run, layout, install.PACKAGES_LAST if last else "python", *run.command[1:])
+
+
+def _of_source(run: Run, layout: JobFolders, invocation: Invocation) -> Run:
+    program = invocation.program or DEFAULT_PROGRAM
+    if invocation.revision == 2:
+        return _launched(run, layout, "source", program)
+    library = f"{PROGRAMS}/polyshare" if invocation.observe else None
+    planned = plan.Plan(program, list(invocation.arguments), library, run.limits.wall_seconds, run.limits.memory_bytes)
+    planned.write(layout.work / "launcher" / plan.FILE)
+    return _launched(run, layout, "plan", f"{_LAUNCHER}/{plan.FILE}")
 
 
 def _launched(run: Run, layout: JobFolders, *arguments: str) -> Run:

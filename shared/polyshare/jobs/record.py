@@ -20,6 +20,7 @@ from polyshare.sandbox.run import Finished, Wheel
 STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"
 START = "start"  # in the class of a run that nobody can repeat, because its first checkpoints are gone
+CONTRACT = "contract"  # in the class of a run that older clients would start in another way
 
 
 @dataclass(slots=True)
@@ -34,6 +35,8 @@ class RunRecord:
     asset: str = ""
     environment: str = ""
     program: str = ""
+    arguments: Sequence[str] = ()
+    contract: int = 1
     parameters: Mapping[str, Any] = field(default_factory=dict)
     limits: Limits | None = None
     inputs: Mapping[str, str] = field(default_factory=dict)  # from the job document
@@ -74,7 +77,11 @@ class RunRecord:
             internal["resumedFrom"] = self.resumed_from
         if self.resumed_from == LOST_ATTEMPT:  # `reproduce` of every release calls other bytes no proof then
             internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
-        external = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
+        if self.contract >= 3 or self.arguments:
+            internal["class"][CONTRACT] = str(self.contract)
+        external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
+        if self.arguments:
+            external["arguments"] = list(self.arguments)
         details: dict[str, Any] = {
             "builder": {"id": self.builder},
             "metadata": {
@@ -138,6 +145,7 @@ def comparable(statement: Mapping[str, Any]) -> tuple[dict[str, Any], list[dict[
     conditions = {
         "parameters": definition["externalParameters"]["parameters"],
         "program": definition["externalParameters"]["program"],
+        "arguments": definition["externalParameters"].get("arguments", []),
         "dependencies": definition["resolvedDependencies"],
         "class": internal["class"],
         "wheels": internal["wheels"],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -21,7 +22,7 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.scores import CLASS
-from polyshare.domain.signature import FIELD, signing_key, statement, training_root
+from polyshare.domain.signature import ARGUMENTS_FIELD, FIELD, arguments_digest, signing_key, statement, training_root
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 
@@ -143,6 +144,8 @@ def signed_by(document: AssetDocument) -> bytes | None:
     if not isinstance(signature, str) or FORMER_ADDRESS in sealed:  # in format 1, it was a field like any other
         return None
     if document.request is not None:
+        if sealed.get(ARGUMENTS_FIELD) != arguments_digest(document.request.request.get("arguments")):
+            raise Mismatch("the registrant signed other arguments")
         root = training_root(document.request.request)
     elif document.content is not None:
         root = bytes.fromhex(document.content.root)
@@ -177,6 +180,8 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     """A model's parameters, inputs, metrics and sizes, to compare it with others."""
     request = document.request.request if document.request else {}
     found = {f"parameter {name}": value for name, value in sorted(request.get("parameters", {}).items())}
+    if arguments := arguments_of(document):
+        found["arguments"] = arguments
     if "environment" in request:
         found["environment"] = str(request["environment"]).partition("@")[0]
     for role, address, parent in inputs_of(document):
@@ -189,6 +194,12 @@ def facts(document: AssetDocument) -> dict[str, Any]:
         found[_SCORED_ON] = rows
     shown = [name for name in sorted(sealed) if name not in hidden and not name.startswith(CLASS)]
     return found | {name.replace("_", " "): sealed[name] for name in shown}
+
+
+def arguments_of(document: AssetDocument) -> str:
+    """The literal arguments of a training, as one writes them in a shell. Empty if it has none."""
+    arguments = document.request.request.get("arguments") if document.request else None
+    return shlex.join(map(str, arguments)) if isinstance(arguments, list) else ""
 
 
 def side_by_side(columns: Sequence[Mapping[str, Any]]) -> list[tuple[str, list[Any]]]:
@@ -220,6 +231,8 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
         "image": request["environment"],
         "parameters": request["parameters"],
         "program": request["program"] or "train.py",
+        "arguments": request.get("arguments", []),
+        "observe": request.get("observe", True),
         "gpu_type": request.get("gpu_type"),
         **{_LIMITS[name]: int(value) for name, value in request["limits"].items() if name in _LIMITS},
     }

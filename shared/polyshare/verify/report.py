@@ -19,6 +19,7 @@ from polyshare.domain.scores import METRICS, OVERLAP, SEEN_ROWS
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.ledger.record import FAILED
+from polyshare.verify.document import arguments_of
 from polyshare.verify.migrated import migration
 
 
@@ -297,6 +298,8 @@ def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
         parameters = request.get("parameters")
         chosen = parameters.items() if isinstance(parameters, dict) else ()
         proven += [f"by {str(request.get('environment'))[:40]}…", *(f"{name}={value}" for name, value in chosen)]
+    if arguments := arguments_of(document):
+        proven.append(f"with the arguments {arguments}")
     yield _claim(report, "made from", needs, "; ".join(proven))
     if declared := [one for one in sources if one.endswith(DECLARED)]:
         yield Check("declared sources", Outcome.OPEN, "; ".join(declared), needed=False)

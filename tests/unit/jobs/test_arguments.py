@@ -49,3 +49,48 @@ def test_script_sees_its_parameters(tmp_path: Path, script: str, expected: str) 
 def test_unused_parameters_are_named(tmp_path: Path, more: str, unused: list[str]) -> None:
     (tmp_path / "train.py").write_text(PARSER + EPOCHS + more)
     assert choose([tmp_path], tmp_path / "train.py", {"epoch": 5}) == ([], unused)
+
+
+HYDRA = "import hydra\n@hydra.main()\ndef train(settings): pass"
+
+
+@pytest.mark.parametrize(
+    ("script", "relies"),
+    [
+        ("LightningCLI(Net)", False),
+        ("OmegaConf.from_dotlist(sys.argv[1:])", False),
+        ("root = sys.argv[1] if len(sys.argv) > 1 else '.'; open(join(root, 'train'))", False),
+        (f"{PARSER}p.add_argument('data', nargs='?', default='images')", False),
+        (HYDRA, False),
+        ("assert sys.argv[1:] == ['train']", True),
+        ("mode = sys.argv[1] if len(sys.argv) > 1 else 'serve'\nif mode == 'train': fit()", True),
+        ("def train(): pass\nif len(sys.argv) > 1: globals()[sys.argv[-1]]()", True),
+        ("match sys.argv:\n case [_, 'train']: fit()", True),
+        ("from sys import argv; _, command = argv", True),
+        (f"{PARSER}p.add_argument('word')", True),
+        (f"{PARSER}p.add_argument('command', nargs='?', default='serve')", True),
+        (f"{PARSER}p.add_subparsers().add_parser('train')", True),
+    ],
+)
+def test_only_programs_that_rely_on_train_still_get_it(tmp_path: Path, script: str, relies: bool) -> None:
+    program = tmp_path / "train.py"
+    program.write_text(script)
+    assert choose([tmp_path], program, {}, revision=2)[0] == ["train"]
+    assert choose([tmp_path], program, {}, revision=3)[0] == (["train"] if relies else [])
+    assert choose([tmp_path], program, {}, ["fit"], revision=3)[0] == ["fit"]
+
+
+def test_hydra_gets_parameters_as_overrides(tmp_path: Path) -> None:
+    (tmp_path / "train.py").write_text(HYDRA)
+    parameters = {"a.b": None, "code": "007", "layers": "[8, 4]", "model": "resnet", "note": "it's, ok"}
+    words, _ = choose([tmp_path], tmp_path / "train.py", parameters, ["x=1", "-cn", "big"], revision=3)
+    assert words == [
+        "x=1",
+        "a.b=null",
+        "code='007'",
+        "layers=[8, 4]",
+        "model=resnet",
+        r"note='it\'s, ok'",
+        "-cn",
+        "big",
+    ]

@@ -11,6 +11,7 @@ from polyshare.errors import Invalid
 from polyshare.jobs import contract
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
+from tests.support.parcels import write
 
 PARAMETERS = {"epochs": 3, "name": "x", "flag": True, "layers": [1, 2]}
 
@@ -74,3 +75,33 @@ def test_invalid_channel_names_are_refused(tmp_path: Path, name: str) -> None:
 def test_oversized_parameters_are_refused() -> None:
     with pytest.raises(Invalid, match="SM_HPS"):
         contract.environ({"x": "y" * 200_000}, [], Limits(), None, code=False)
+
+
+def test_image_gets_literal_arguments_instead_of_train(tmp_path: Path) -> None:
+    layout = contract.JobFolders(tmp_path)
+    layout.make()
+    layout.code.mkdir()
+    invocation = contract.Invocation(revision=3, arguments=["python", "fit.py"])
+    run = contract.training(Prepared("oci:x", image="x"), layout, invocation, [], Limits(), tmp_path / "log")
+    assert run.command == ("python", "fit.py")
+
+
+@pytest.mark.parametrize(
+    ("revision", "program", "folders"),
+    [
+        (2, "environ['SM_CHANNEL_VALIDATION']", {"train/validation"}),
+        (3, "environ['SM_CHANNEL_VALIDATION']", {"validation"}),
+        (3, "open('/opt/ml/input/data/validation/a')", {"validation"}),
+        (3, "environ.get('SM_CHANNEL_VALIDATION'); train / 'validation'", {"validation", "train/validation"}),
+        (3, "load_dataset(train)", {"validation", "train/validation"}),
+    ],
+)
+def test_folder_validation_becomes_a_channel(tmp_path: Path, revision: int, program: str, folders: set[str]) -> None:
+    layout = contract.JobFolders(tmp_path)
+    layout.make()
+    write(layout.code, {"train.py": program})
+    write(layout.data, {"train/b": "1", "train/validation/a": "2"})
+    invocation = contract.Invocation(revision=revision)
+    run = contract.training(Prepared("uv:x"), layout, invocation, ["train"], Limits(), tmp_path / "log")
+    assert {str(file.parent.relative_to(layout.data)) for file in layout.data.rglob("a")} == folders
+    assert ("SM_CHANNEL_VALIDATION" in run.environ) == ("validation" in folders)

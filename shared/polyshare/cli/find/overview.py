@@ -19,7 +19,7 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata, Scalar
 from polyshare.domain.scores import CLASS, METRICS, show_score
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
-from polyshare.verify.document import data_report, files_of, inputs_of
+from polyshare.verify.document import arguments_of, data_report, files_of, inputs_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -164,6 +164,7 @@ def _print_inputs(document: AssetDocument) -> None:
         request = document.request.request
         lines.append(("environment", str(request.get("environment", "")).partition("@")[0] or None))
         lines.append(("program", request.get("program") or None))
+        lines.append(("arguments", arguments_of(document) or None))
         parameters = request.get("parameters", {})
     lines += [("parameter", f"{name}={value}") for name, value in sorted(parameters.items())]
     if lines:

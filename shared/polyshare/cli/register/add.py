@@ -135,7 +135,20 @@ def model() -> None:
     """Register models."""
 
 
-@model.command("add")
+class _WithArguments(click.Command):
+    """Passes on the words after `--` as `arguments`. A stray word before `--` stays an error."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        end = args.index("--") if "--" in args else len(args)
+        rest = super().parse_args(ctx, args[:end])
+        ctx.params["arguments"] = args[end + 1 :] if "--" in args else None
+        return rest
+
+    def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
+        return [*super().collect_usage_pieces(ctx), "[-- ARGUMENT...]"]
+
+
+@model.command("add", cls=_WithArguments)
 @click.option("--dataset", metavar="REF", help="A registered dataset: UUID, org/name or org/name@3.")
 @click.option(
     "--input",
@@ -173,6 +186,11 @@ def model() -> None:
 @click.option("--gpu-type", metavar="NAME", help="Type of GPU, if the registry has several.")
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked dataset.")
 @click.option("--no-translate", is_flag=True, help="Don't translate the model to ONNX.")
+@click.option(
+    "--observe/--no-observe",
+    default=None,
+    help="Observe the program, to describe its model for the translation.  [default: observe]",
+)
 @click.option("--follow", is_flag=True, help="Show the progress until the training is finished.")
 @click.option("--trial", is_flag=True, help="Run the training on this machine, and register nothing.")
 @click.option(
@@ -206,12 +224,17 @@ def add_model(
     gpu_type: str | None,
     allow_revoked: bool,
     no_translate: bool,
+    observe: bool | None,
+    arguments: list[str] | None,
     follow: bool,
     trial: bool,
     output: Path | None,
     **selection: Any,
 ) -> int | None:
-    """Train a model on a registered dataset, and register the result."""
+    """Train a model on a registered dataset, and register the result.
+
+    Your program or image receives the words after `--` as its arguments.
+    """
     if output is not None and not trial:
         raise click.UsageError("--output needs --trial; use polyshare fetch for the files of a registered model")
     values = pairs(metadata, "--meta")
@@ -225,6 +248,8 @@ def add_model(
         "program": program,
         "requirements": requirements,
         "parameters": pairs(parameters, "--param", _parameter),
+        "arguments": arguments,
+        "observe": observe,
         "seconds": duration(limit),
         "memory": size(memory),
         "disk": size(disk, "--disk"),

@@ -140,7 +140,9 @@ def _document(request: RegisterModel, job: LocalJob) -> JobDocument:
         organisation="",
         deadline=0,
         program=request.program if has_code else None,
-        contract=CONTRACT_REVISION,
+        contract=CONTRACT_REVISION if has_code else 1,
+        arguments=request.arguments,
+        observe=request.observe,
         parameters=request.parameters,
         limits={name: value for name, value in chosen.items() if value is not None},
         estimates=estimates,
@@ -163,7 +165,7 @@ def _run(job: LocalJob, prepared: Prepared, document: JobDocument, limits: Limit
         for line in follower.news(tail, is_final=is_final):
             progress.note(line.rstrip("\r\n").expandtabs())
 
-    invocation = contract.Invocation(document.parameters, document.program, document.contract)
+    invocation = contract.Invocation.of(document)
     finished = job.run(prepared, invocation, limits, show)
     show(last_tail, is_final=True)
     return finished

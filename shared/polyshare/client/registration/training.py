@@ -22,10 +22,10 @@ from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.manifest import commitment
-from polyshare.domain.program import check_program
+from polyshare.domain.program import check_arguments, check_program
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
-from polyshare.domain.signature import training_root
+from polyshare.domain.signature import ARGUMENTS_FIELD, arguments_digest, training_root
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
 from polyshare.sandbox import definitions
@@ -77,6 +77,7 @@ def plan(connection: Connection, training: Training, code: Code, details: Detail
     request = _request(connection, training, details, defaults)
     if sources:
         check_program(request.program, {file.path for file in sources})
+    check_arguments(request.arguments, request.image, has_source=bool(sources or request.source))
     return TrainingPlan(request, details, sources, requirements, earlier)
 
 
@@ -98,7 +99,10 @@ def add_model(
         if details.sign is not None:
             root = _pin(connection, request, next_metadata.root(files).hex() if files else earlier_root)
             owner, name = request.organisation, request.name
-            request.metadata = signed("model", owner, name, details.metadata, lambda: root, details.sign)
+            metadata = dict(details.metadata)
+            if request.arguments:
+                metadata[ARGUMENTS_FIELD] = arguments_digest(request.arguments)
+            request.metadata = signed("model", owner, name, metadata, lambda: root, details.sign)
         return submit(connection, "register_model", "/", request, files, progress)
 
     packed = folder.pack(sources)

@@ -16,7 +16,7 @@ from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, Ev
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import contract, evaluation, outputs
-from polyshare.jobs.record import START
+from polyshare.jobs.record import CONTRACT, START
 from polyshare.sandbox.environment import machine_class, prepare
 from polyshare.sandbox.limits import Limits
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH
@@ -69,7 +69,7 @@ def reproduce(client: Client, ref: str | AssetDocument, cache: Path, say: Callab
     theirs = {file.path: file.digest for file in files_of(document)}
     files = {path: mine.get(path) == theirs.get(path) for path in sorted({*mine, *theirs})}
     here = machine_class(limits.cpus)
-    ours = {**here, START: start}
+    ours = {**here, START: start, CONTRACT: str(request.get("contract", 1))}
     first = {START: _RECORDED_START, **build["class"]}
     differs = {name: f"{value}, not {ours.get(name)}" for name, value in first.items() if value != ours.get(name)}
     outcome: Repeated
@@ -109,7 +109,11 @@ def _fetch(job: LocalJob, document: AssetDocument) -> str:
 def _train(job: LocalJob, request: TrainingRequest, limits: Limits, cache: Path, say: Callable[[str], None]) -> None:
     """Run the training. Raises Conflict if it fails."""
     invocation = contract.Invocation(
-        request.get("parameters") or {}, request.get("program"), request.get("contract", 1)
+        request.get("parameters") or {},
+        request.get("program"),
+        request.get("contract", 1),
+        request.get("arguments", ()),
+        request.get("observe", True),
     )
     try:
         finished = job.run(prepare(request["environment"], cache, say), invocation, limits)

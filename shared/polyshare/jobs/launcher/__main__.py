@@ -1,31 +1,70 @@
-"""`launcher python ARGUMENT…` or `launcher source PROGRAM`: install the job's packages, then become that program."""
+"""Installs the job's packages, and starts a program.
+
+- `launcher python ARGUMENT…` becomes Python. With `python-packages-last`, the environment's own packages win.
+- `launcher source PROGRAM` becomes a program of the source, as in revision 2 of the contract.
+- `launcher plan FILE` runs a program of the source as its child, and then completes the model, as in revision 3.
+"""
 
 from __future__ import annotations
 
 import json
 import os
 import shlex
+import shutil
 import sys
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
-from . import arguments, install, package
+from . import arguments, child, install, notices, package, tensorflow_seed
+from .observation import Observation
+from .plan import Plan
+from .working_folder import WorkingFolder
 
 
 def main(mode: str, *command: str) -> None:
+    started = time.monotonic()
     installed = Path.home() / ".polyshare"
-    install.set_up(installed)
-    if mode == "source":
-        code = Path(os.environ["SM_MODULE_DIR"])
-        line = _source_command(code, code / command[0], installed)
-    else:
-        line = [sys.executable, *command]
-    try:
+    install.set_up(installed, last=mode == install.PACKAGES_LAST)
+    if mode == "plan":
+        _train(Plan.read(Path(command[0])), installed, started)
+        return
+    line = _source_command(command[0], installed, (), revision=2) if mode == "source" else [sys.executable, *command]
+    with _starting(line[0]):
         os.execv(line[0], line)  # noqa: S606
+
+
+def _train(plan: Plan, installed: Path, started: float) -> None:
+    line = _source_command(plan.program, installed, plan.arguments, revision=3)
+    shutil.copyfile(tensorflow_seed.__file__, installed / "_polyshare_seed.py")
+    install.at_startup(installed, "import _polyshare_seed\n_polyshare_seed.install()\n")
+    observation = Observation.start(Path(plan.library), installed) if plan.library else None
+    working_folder = WorkingFolder(Path.cwd())
+    with _starting(line[0]):
+        code = child.run(line)
+    if code != 0:
+        sys.exit(code)
+    try:
+        working_folder.keep_model(Path(os.environ["SM_MODEL_DIR"]), Path(os.environ["SM_INPUT_DIR"], "data"))
     except OSError as error:
-        sys.exit(f"can't start {line[0]}, or the interpreter in its first line: {error.strerror}")
+        sys.exit(f"can't keep the model from the working folder: {error}")
+    if observation is not None:
+        elapsed = time.monotonic() - started
+        observation.finish(plan.wall_seconds - elapsed, plan.memory_bytes)
 
 
-def _source_command(code: Path, program: Path, installed: Path) -> list[str]:
+@contextmanager
+def _starting(program: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        sys.exit(f"can't start {program}, or the interpreter in its first line: {error.strerror}")
+
+
+def _source_command(name: str, installed: Path, literal: Sequence[str], *, revision: int) -> list[str]:
+    code = Path(os.environ["SM_MODULE_DIR"])
+    program = code / name
     start = package.prepare(code, program, installed / ".source")  # before the source's modules are importable
     install.add_to_path(installed, start.first, start.last)
     os.chdir(code)
@@ -39,15 +78,14 @@ def _source_command(code: Path, program: Path, installed: Path) -> list[str]:
     os.environ["SM_USER_ARGS"] = json.dumps(everything)
     if program.suffix == ".sh":
         shell = [] if program.read_bytes().startswith(b"#!") else ["/bin/sh"]
-        return [*shell, str(program), *everything]
-    chosen, unused = arguments.choose(start.last, program, parameters)
+        return [*shell, str(program), *literal, *everything]
+    chosen, unused = arguments.choose(start.last, program, parameters, literal, revision=revision)
     if start.module:
-        print(f"polyshare: python -m {shlex.join([start.module, *chosen])}", flush=True)
+        notices.say(f"python -m {shlex.join([start.module, *chosen])}")
     elif chosen not in ([], ["train"]):
-        print(f"polyshare: python {shlex.join([program.name, *chosen])}", flush=True)
+        notices.say(f"python {shlex.join([program.name, *chosen])}")
     if unused:
-        warning = f"{program.name} seems to ignore parameters; declare options, or read SM_HPS: {', '.join(unused)}"
-        Path(os.environ["SM_OUTPUT_DIR"], arguments.WARNING).write_text(warning)
+        notices.warn(f"{program.name} seems to ignore parameters; declare options, or read SM_HPS: {', '.join(unused)}")
     started = ["-m", start.module] if start.module else [str(program)]
     return [sys.executable, *started, *chosen]
 

@@ -13,6 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from . import hydra_overrides
+
 WARNING = ".polyshare-warning"  # a file in the output folder
 _OFF = ("", "0", "false", "no", "off")  # values that turn a switch off
 _READS_PARAMETERS = re.compile(r"SM_HP|SM_USER_ARGS|hyperparameters\.json")
@@ -21,6 +23,9 @@ _READS_PAIRS = re.compile(r"iter\(sys.argv|argv\[1::2")
 _DECLARES = re.compile(r"(.*\.)?(add_argument|add_option|option|DEFINE_\w+)")
 _PARSES = re.compile(r".*\.parse_(known_)?args")
 _TAKES_COMMAND = re.compile(r".*\.add_subparsers|click\.(argument|group)")
+_COMMAND_NAME = re.compile(r"command|cmd|mode$|action|task|phase|stage|^train$")
+_NEEDS_ARGUMENT = re.compile(r"argv\[1\]|argv\.pop\(|len\((sys\.)?argv\) (<|!=)|,.* = (sys\.)?argv")
+_OPTIONAL_ARGUMENT = re.compile(r"len\((sys\.)?argv\) >|argv\[1\]\)? if ")
 _DERIVES_OPTIONS = re.compile(  # from classes, functions or texts
     r"(.*\.)?(HfArgumentParser|TrlParser|Fire|Typer|docopt|getopt|add_arguments|add_argparse_args)|typer\.run|tyro\.cli"
 )
@@ -35,12 +40,21 @@ def as_sagemaker(parameters: Mapping[str, object]) -> list[str]:
     return words
 
 
-def choose(folders: Sequence[Path], program: Path, parameters: Mapping[str, object]) -> tuple[list[str], list[str]]:
+def choose(
+    folders: Sequence[Path],
+    program: Path,
+    parameters: Mapping[str, object],
+    literal: Sequence[str] = (),
+    *,
+    revision: int = 2,
+) -> tuple[list[str], list[str]]:
     """The program's arguments, and the names of the parameters that it seems to ignore.
 
-    `folders` are those of the source in which its imports search.
+    `folders` are those of the source in which its imports search. The user's `literal` arguments replace `train`.
     """
     script = _Script([node for tree in _modules(folders, program) for node in ast.walk(tree)])
+    if revision >= 3 and script.uses_hydra():
+        return hydra_overrides.arguments(parameters, literal), []
     before_command, after_command = list[str](), list[str]()
     undeclared = {}
     for name, value in sorted(parameters.items()):
@@ -53,8 +67,9 @@ def choose(folders: Sequence[Path], program: Path, parameters: Mapping[str, obje
             before_command += option.words(value)
         else:
             after_command += option.words(value)
-    command = ["train"] if script.takes_train() else []
-    follows_image_contract = bool(command) and script.reads_parameters
+    gets_train = script.relies_on_train() if revision >= 3 else script.takes_train()
+    command = ["train"] if gets_train and not literal else literal
+    follows_image_contract = script.takes_train() and script.reads_parameters
     if script.has_unknown_options and not follows_image_contract:
         after_command += as_sagemaker(undeclared)
         undeclared = {}
@@ -107,6 +122,7 @@ class _Script:
     """The use of the command line by a program and its modules."""
 
     def __init__(self, nodes: list[ast.AST]) -> None:
+        self._nodes = nodes
         self._calls = [(ast.unparse(node.func), node) for node in nodes if isinstance(node, ast.Call)]
         self._called = {name for name, _ in self._calls}
         self._functions = {node.name for node in nodes if isinstance(node, ast.FunctionDef)}
@@ -116,6 +132,7 @@ class _Script:
         self.options: dict[str, _Option] = {}
         self.has_unknown_options = self._calls_any(_DERIVES_OPTIONS)
         self._has_positional = False
+        self._positional_takes_train = False
         for name, call in self._calls:
             if _DECLARES.fullmatch(name):
                 self._declare(name, call)
@@ -126,6 +143,30 @@ class _Script:
     def takes_train(self) -> bool:
         """Whether the script expects the argument `train`, or ignores its arguments."""
         return self._has_command or not self._has_parser()
+
+    def relies_on_train(self) -> bool:
+        """Whether the script would fail, or do something else, without the argument `train`."""
+        if not self.takes_train():
+            return False
+        if self._positional_takes_train or self._has_subcommands():
+            return True
+        statements = (node for node in self._nodes if isinstance(node, ast.Assign | ast.Call | ast.Match | ast.For))
+        uses = [text for text in (*self._expressions, *map(ast.unparse, statements)) if "argv" in text]
+        if not uses:
+            return False
+        if self._dispatches_on_train():
+            return True
+        return any(map(_NEEDS_ARGUMENT.search, uses)) and not any(map(_OPTIONAL_ARGUMENT.search, uses))
+
+    def uses_hydra(self) -> bool:
+        """Whether Hydra reads the command line."""
+        names = {"hydra.main"}
+        for node in self._nodes:
+            if isinstance(node, ast.ImportFrom) and node.module == "hydra":
+                names.update(alias.asname or alias.name for alias in node.names if alias.name == "main")
+            elif isinstance(node, ast.alias) and node.name == "hydra" and node.asname:
+                names.add(f"{node.asname}.main")
+        return bool(names & self._called)
 
     def is_global(self, option: _Option) -> bool:
         """Whether an option belongs to a parser with subcommands, so that it must precede the command."""
@@ -155,6 +196,13 @@ class _Script:
             return True
         return "sys.argv[1]" in self._expressions and "train" in self._texts and not self.has_unknown_options
 
+    def _dispatches_on_train(self) -> bool:
+        """Whether the script compares a value with `train`, or can look up a function by that name."""
+        choices = (node for node in self._nodes if isinstance(node, ast.Compare | ast.MatchValue | ast.Dict))
+        if any("'train'" in ast.unparse(node) for node in choices):
+            return True
+        return "train" in self._functions and bool(self._called & {"globals", "locals", "getattr"})
+
     def _parses_by_hand(self) -> bool:
         """Whether the script reads options from sys.argv without a library."""
         if not any("argv" in expression for expression in self._expressions):
@@ -179,6 +227,7 @@ class _Script:
             self.has_unknown_options = True
         elif keywords.get("nargs") not in ("'*'", "argparse.REMAINDER"):
             self._has_positional = True
+            self._positional_takes_train |= _takes_train(texts[0], keywords)
 
     def _add(self, option: _Option) -> None:
         """Make an option known under each name that a parameter can have."""
@@ -187,6 +236,13 @@ class _Script:
         self.options.setdefault(word.replace("-", "_"), option)
         if "dest" in option.keywords and "action" not in option.keywords:
             self.options.setdefault(option.keywords["dest"].strip("'"), option)
+
+
+def _takes_train(positional: str, keywords: Mapping[str, str]) -> bool:
+    """Whether a positional argument of argparse needs a value, or may be a command."""
+    if "'train'" in keywords.get("choices", "") or _COMMAND_NAME.search(positional):
+        return True
+    return keywords.get("nargs") != "'?'"
 
 
 def _modules(folders: Sequence[Path], program: Path) -> Iterator[ast.AST]:

@@ -211,6 +211,8 @@ class Attempt:
             asset=self.document.asset,
             environment=self.document.environment or "",
             program=self.document.program or "",
+            arguments=self.document.arguments,
+            contract=self.document.contract,
             parameters=dict(self.document.parameters),
             limits=self.limits,
             inputs=dict(self.document.inputs),

@@ -43,7 +43,7 @@ def prepare(attempt: Attempt) -> PreparedTraining:
     document, layout, record = attempt.document, attempt.layout, attempt.record
     prepared = attempt.prepare()
     layout.make()
-    invocation = contract.Invocation(document.parameters, document.program, document.contract)
+    invocation = contract.Invocation.of(document)
     channels = attempt.fetch_inputs()
     run = contract.training(prepared, layout, invocation, channels, attempt.limits, attempt.log)
     run = replace(run, cores=attempt.place.cores_for(attempt.limits.cpus))

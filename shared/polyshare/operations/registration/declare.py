@@ -35,6 +35,8 @@ from polyshare.operations.uploads.lifecycle import open_upload
 from polyshare.operations.uploads.reuse import reusable
 
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
+# With these defaults, a request has the fingerprint that it had before the fields existed.
+_LATER_FIELDS: Mapping[str, object] = {"resume": None, "arguments": [], "observe": True}
 
 _UNDER_KEY = idempotency.c.subject == sa.bindparam("subject"), idempotency.c.key == sa.bindparam("key")
 _FIND_KEY = sa.select(idempotency).where(*_UNDER_KEY)
@@ -174,8 +176,9 @@ def _claim_key(connection: sa.Connection, entry: Mapping[str, Any]) -> str | Non
 def _fingerprint(declaration: Declaration, organisation: str) -> bytes:
     request = msgspec.structs.asdict(declaration.registration)
     request["visibility"] = request["visibility"] or Visibility.ORGANISATION  # as in the keys of format 2
-    if request.get("resume") is None:  # as in the keys of format 3
-        request.pop("resume", None)
+    for name, default in _LATER_FIELDS.items():
+        if request.get(name) == default:
+            request.pop(name, None)
     content = {"files": None, "source": None, "manifest": declaration.manifest.content_root.hex()}
     return sha256(msgspec.json.encode({**request, **content, "kind": declaration.kind, "for": organisation})).digest()
 

@@ -16,7 +16,7 @@ from polyshare.domain.channels import check_channels
 from polyshare.domain.job_request import CONTRACT_REVISION, TRAINING_SCHEMA, GpuChoice, TrainingCode, TrainingRequest
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
-from polyshare.domain.program import check_program
+from polyshare.domain.program import check_arguments, check_program
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.operations.registration import job_limits
@@ -49,6 +49,7 @@ def register_model(
     source = manifest_of(body.source)
     if source.entries:
         check_program(body.program, None if source.is_packed else {entry.path for entry in source.entries})
+    check_arguments(body.arguments, body.image, has_source=bool(source.entries))
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
@@ -56,6 +57,10 @@ def register_model(
     code: TrainingCode = {"program": None}
     if source.entries:
         code = {"program": body.program, "contract": CONTRACT_REVISION}
+    if body.arguments:
+        code["arguments"] = body.arguments
+    if not body.observe:
+        code["observe"] = False
     request: TrainingRequest = {
         "schema": TRAINING_SCHEMA,
         "environment": environment,

@@ -58,7 +58,7 @@ def test_request_of_a_training_with_all_options(world):
         "schema": "polyshare/training/1",
         "environment": IMAGE,
         "program": "main.py",
-        "contract": 2,
+        "contract": 3,
         "parameters": parameters,
         "inputs": {"dataset": commitment(world, dataset.id)},
         "limits": {"wall_seconds": 600, "gpus": 1},

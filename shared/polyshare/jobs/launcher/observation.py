@@ -1,0 +1,74 @@
+"""Starts the environment's `polyshare.observer` in a training's processes, and lets it describe the model."""
+
+from __future__ import annotations
+
+import mmap
+import subprocess
+import sys
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from . import install, notices
+
+_MOST_SECONDS = 120
+_SPARE_SECONDS = 5  # of the job's time limit, whose clock starts before the launcher
+_MEMORY_SHARE = 0.85  # of the job's limit
+_POLL_SECONDS = 0.02
+_START = """\
+try:
+    import polyshare.observer
+    polyshare.observer.start({records!r})
+except BaseException:
+    pass
+"""
+
+
+@dataclass(frozen=True)
+class Observation:
+    records: Path  # the observer's own folder
+    startup: Path  # sitecustomize.py
+    unobserved: str  # the text of that file without the observer's start
+
+    @classmethod
+    def start(cls, library: Path, installed: Path) -> Observation | None:
+        """Observe all later Python processes. Returns None if that is not possible."""
+        if not (library / "observer").is_dir():
+            return None
+        if (installed / library.name).exists():
+            notices.warn("the training was not observed, because its requirements install polyshare")
+            return None
+        (installed / library.name).symlink_to(library)
+        records = installed.with_name(".polyshare-observed")
+        records.mkdir(mode=0o700)
+        startup = installed / install.STARTUP
+        unobserved = startup.read_text()
+        install.at_startup(installed, _START.format(records=str(records)))
+        return cls(records, startup, unobserved)
+
+    def finish(self, seconds_left: float, memory_bytes: int) -> None:
+        """Run the observer's program. It is stopped before it reaches a limit of the job, which would then fail."""
+        seconds = min(_MOST_SECONDS, seconds_left - _SPARE_SECONDS)
+        try:
+            self.startup.write_text(self.unobserved)
+            with subprocess.Popen([sys.executable, "-P", "-m", "polyshare.observer", self.records]) as process:
+                try:
+                    problem = _watch(process, time.monotonic() + seconds, memory_bytes * _MEMORY_SHARE)
+                finally:
+                    process.kill()
+        except OSError as error:
+            problem = f"could not run ({error.strerror})"
+        if problem:
+            notices.warn(f"the observer {problem}, so the model's translation may need --signature")
+
+
+def _watch(process: subprocess.Popen[bytes], deadline: float, most_bytes: float) -> str:
+    """Wait until a process ends or exceeds a limit. Returns the problem, if there is one."""
+    while process.poll() is None:
+        if time.monotonic() > deadline:
+            return "ran out of time"
+        resident_pages = int(Path(f"/proc/{process.pid}/statm").read_text().split()[1])
+        if resident_pages * mmap.PAGESIZE > most_bytes:
+            return "ran out of memory"
+        time.sleep(_POLL_SECONDS)
+    return f"ended with exit code {process.returncode}" if process.returncode else ""

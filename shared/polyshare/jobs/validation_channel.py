@@ -1,0 +1,51 @@
+"""A dataset's folder `validation` as a channel of its own, since revision 3 of the contract.
+
+The folder arrives inside the channel train, where programs for earlier revisions look for it. A program that is
+written for two channels would learn from it there, so such a program gets the channel train without the folder.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from pathlib import Path
+
+NAME = "validation"
+_PROGRAMS = (".py", ".sh", ".yaml", ".yml")
+_MOST_BYTES = 1024**2  # that are searched in a file
+_CHANNEL = re.compile(rb"SM_CHANNEL_VALIDATION\b|input/data/validation\b")
+_SUBFOLDER = re.compile(rb"""/ ?["']?validation["'/]|join(path)?\(.{0,200}["']validation["'/]""")
+
+
+def supply(data: Path, code: Path, arguments: str) -> bool:
+    """Make the channel among those in `data`. Returns False if there is no such folder, or an input has the channel."""
+    folder = data / "train" / NAME
+    if not folder.is_dir():
+        return False
+    is_new = not (data / NAME).exists()
+    if is_new:
+        shutil.copytree(folder, data / NAME, copy_function=_link)
+    if _reads_only_the_channel(code, arguments):
+        shutil.rmtree(folder)
+    return is_new
+
+
+def _link(source: str, target: str) -> None:
+    try:
+        os.link(source, target)
+    except OSError:  # some network volumes have no hard links
+        shutil.copyfile(source, target)
+
+
+def _reads_only_the_channel(code: Path, arguments: str) -> bool:
+    reads_channel = bool(_CHANNEL.search(arguments.encode()))
+    for path in code.rglob("*"):
+        if path.suffix not in _PROGRAMS or not path.is_file():
+            continue
+        with path.open("rb") as file:
+            rest, mentions = _CHANNEL.subn(b"", file.read(_MOST_BYTES))
+        if _SUBFOLDER.search(rest):
+            return False
+        reads_channel = reads_channel or mentions > 0
+    return reads_channel
