@@ -111,6 +111,8 @@ class JobDocument(Struct, kw_only=True):
     """The same as gate."""
     translate: dict[str, Any] | UnsetType = UNSET
     """Options; only of translations."""
+    bases: dict[str, str] = {}
+    """Of a translation: for each input that may be an adapter's base, its channel in the training."""
     evaluate: dict[str, Any] | UnsetType = UNSET
     """Options; only of evaluations."""
     traceparent: str = ""

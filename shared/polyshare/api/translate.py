@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
@@ -34,6 +34,8 @@ class Translate(Request, omit_defaults=True):
     packages: Ref | None = None
     """A dataset of resolved requirements, which the model is loaded with. The default for scikit-learn and boosted
     trees is that of the model's training."""
+    signature: dict[str, Any] | None = None
+    """The model's description, as in signature.json; at most 512 KiB. It can name files of the training's source."""
 
 
 Count = Annotated[int, Meta(ge=0, le=2**53 - 1)]

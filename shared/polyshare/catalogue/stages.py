@@ -24,7 +24,9 @@ def add_stage(connection: sa.Connection, asset: str, stage: str, now: float, det
 def was_translated(connection: sa.Connection, model: str) -> bool:
     """Whether a model has a translation, failed or not, or was found not to be translatable."""
     registered = sa.select(assets.c.id).join(parents, parents.c.asset == assets.c.id)
-    registered = registered.where(parents.c.parent == model, assets.c.kind == Kind.TRANSLATION)
+    registered = registered.where(
+        parents.c.parent == model, parents.c.role == "model", assets.c.kind == Kind.TRANSLATION
+    )
     first = connection.execute(registered.where(assets.c.record.is_not(None)).limit(1)).first()
     return first is not None or has_translation_stage(connection, model)
 

@@ -368,6 +368,7 @@ class Client:
         dtype: Literal["float32", "float64", "float16", "int8"] | None = None,
         max_loss: float | None = None,
         file: str | None = None,
+        signature: Mapping[str, Any] | str | PathLike[str] | None = None,
         requirements: str | PathLike[str] | None = None,
         allow_revoked: bool = False,
         seconds: int | None = None,
@@ -389,6 +390,7 @@ class Client:
                 `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.
             max_loss: With `float16` or `int8`: fail if the loss exceeds this share, such as 0.01.
             file: The model's file or folder, if the asset has several. Default: `onnx/model.onnx`.
+            signature: The model's description, or a JSON file with it, in the form of `signature.json`.
             requirements: A file with packages to load the model with. Default for pickles: those that saved them.
             allow_revoked: Accept a revoked model or example.
             seconds: The time limit of each run. The default limits depend on the model and the machine.
@@ -396,12 +398,19 @@ class Client:
             disk: The disk limit of each run, in bytes.
         """
         from polyshare.client.registration import translation_example, translation_packages
+        from polyshare.jobs import requested_signature
 
+        if isinstance(signature, str | PathLike):
+            signature = requested_signature.load(Path(signature))
+        described = dict(signature or {})
+        requested_signature.check(described, file)
         progress, document = progress or default_progress(), self.document(model)
         if requirements is None:
-            packages = translation_packages.of_pickle(self._connection, document, file, progress)
+            packages = translation_packages.of_pickle(self._connection, document, file, described, progress)
         else:
-            packages = translation_packages.of_file(self._connection, document, file, Path(requirements), progress)
+            packages = translation_packages.of_file(
+                self._connection, document, file, described, Path(requirements), progress
+            )
         if example is not None and Path(example).exists():
             example = translation_example.register(self._connection, Path(example), progress)
         reference = None if example is None else str(example)
@@ -413,6 +422,7 @@ class Client:
             max_loss=max_loss,
             file=file,
             packages=packages,
+            signature=None if signature is None else described,
             allow_revoked=allow_revoked,
             seconds=seconds,
             memory=memory,

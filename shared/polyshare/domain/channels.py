@@ -12,6 +12,8 @@ CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
 PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
 TRANSLATION, TEST = "translation", "test"  # the channels of an evaluation
 TRAINED = "trained-"  # with a number, its channel for each dataset that the model has learnt from
+BASE = "base-"  # with a channel of a training, a translation's channel for the possible base of an adapter
+_LONGEST_ROLE = 16  # that the catalogue stores
 
 
 def check_channels(channels: Collection[str], *, has_dataset: bool) -> None:
@@ -22,6 +24,11 @@ def check_channels(channels: Collection[str], *, has_dataset: bool) -> None:
         raise Invalid("a training needs a dataset or other inputs")
     if has_dataset and "train" in channels:
         raise Invalid("the dataset has the channel train: pass either a dataset or the input train")
+
+
+def base_role(channel: str, number: int) -> str:
+    """The role of a translation's input that its model's training had in `channel`."""
+    return BASE + channel if len(BASE + channel) <= _LONGEST_ROLE else f"{BASE}{number}"
 
 
 def channel_files(

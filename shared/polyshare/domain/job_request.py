@@ -21,6 +21,8 @@ EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
 # In 2, nothing ran after the program, and most programs got `train`. See jobs.launcher.
 CONTRACT_REVISION: Final = 3
 
+TrainedBy = Literal["trainer", "observed program", "program"]
+
 
 class _Source(TypedDict, total=False):
     """Added to every request when its upload is complete.
@@ -65,9 +67,19 @@ class TranslationOptions(_Source):
     file: NotRequired[str]
     max_loss: NotRequired[float]
     example: NotRequired[Literal[True]]  # the caller chose the input `dataset`
+    signature: NotRequired[dict[str, Any]]  # the model's description, as in signature.json
 
 
-class TranslationRequest(_CommonFields, TranslationOptions):
+class FromTraining(_Source, total=False):
+    """The parts of a training that its model's translation gets."""
+
+    trained_by: TrainedBy
+    code: str  # the content root of the training's source, which the job gets in the channel CODE
+    packages_last: Literal[True]  # the packages only fill in those that the translator lacks
+    bases: dict[str, str]  # for each role of an input that may be an adapter's base, its channel in the training
+
+
+class TranslationRequest(_CommonFields, TranslationOptions, FromTraining):
     schema: Literal["polyshare/translation/1"]
     gate: str  # the gate's environment, pinned by its digest
 
@@ -88,6 +100,16 @@ def read_request(stored: Mapping[str, object] | None) -> JobRequest | None:
     if stored is None or stored.get("schema") not in (TRAINING_SCHEMA, TRANSLATION_SCHEMA, EVALUATION_SCHEMA):
         return None
     return cast(JobRequest, stored)
+
+
+def trained_by(training: Mapping[str, Any]) -> TrainedBy:
+    """The kind of code that a training's request runs."""
+    if training["environment"].startswith("oci:"):
+        return "program"
+    if training.get("program") is None:
+        return "trainer"
+    is_observed = training.get("contract", 1) >= 3 and training.get("observe", True)
+    return "observed program" if is_observed else "program"
 
 
 def request_root(request: Mapping[str, Any]) -> bytes:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from polyshare.domain.job_request import TrainedBy
 from polyshare.errors import Invalid
 from polyshare.translation import agreement
 from polyshare.translation.agreement import Tolerance
@@ -25,6 +26,9 @@ class ConversionOptions:
     example: bool = False  # the user chose the data: the translation fails if they can't be read
     file: str | None = None  # the model's file or folder, if there are several
     max_loss: float | None = None  # of a reduced model
+    signature: Mapping[str, Any] | None = None  # the model's description in the request
+    trained_by: TrainedBy | None = None  # None for an imported model
+    packages_last: bool = False  # the job's packages only fill in those that the translator lacks
 
     def __post_init__(self) -> None:
         if self.opset is not None and not 7 <= self.opset <= 26:
@@ -46,12 +50,13 @@ class ConversionOptions:
     def from_json(cls, document: Mapping[str, Any]) -> ConversionOptions:
         """Read a job document's options; raises Invalid on unknown names and wrong types."""
         kinds = {"opset": int, "dtype": str, "rows": int, "most_affected": (int, float), "tolerances": dict}
-        kinds |= {"file": str, "max_loss": (int, float)}
+        kinds |= {"file": str, "max_loss": (int, float), "signature": dict, "trained_by": str}
         known = {name: value for name, value in document.items() if value is not None}
         example = known.pop("example", False) is True
+        packages_last = known.pop("packages_last", False) is True
         for name, value in known.items():
             if name not in kinds or isinstance(value, bool) or not isinstance(value, kinds[name]):  # type: ignore[arg-type]
                 raise Invalid(f"invalid translation option {name[:50]}={str(value)[:50]}; there are {', '.join(kinds)}")
         if "tolerances" in known:
             known["tolerances"] = agreement.tightened(known["tolerances"])
-        return cls(**known, example=example)
+        return cls(**known, example=example, packages_last=packages_last)

@@ -36,6 +36,11 @@ from polyshare.errors import Invalid
     "--file", metavar="PATH", help="The model's file, if the asset contains several.  [default: onnx/model.onnx]"
 )
 @click.option(
+    "--signature",
+    type=click.Path(exists=True, dir_okay=False),
+    help="A description of the model, in the form of signature.json. It can name files of the training's source.",
+)
+@click.option(
     "--requirements",
     type=click.Path(exists=True, dir_okay=False),
     help="Packages to load the model with.  [default: for pickles, the versions that saved them]",
@@ -54,6 +59,7 @@ def translate(
     dtype: Literal["float32", "float64", "float16", "int8"] | None,
     max_loss: float | None,
     file: str | None,
+    signature: str | None,
     requirements: str | None,
     limit: str | None,
     memory: str | None,
@@ -71,6 +77,7 @@ def translate(
             dtype=dtype,
             max_loss=max_loss,
             file=file,
+            signature=signature,
             requirements=requirements,
             progress=out.progress,
             allow_revoked=allow_revoked,

@@ -45,6 +45,8 @@ def inputs_like(
         kept.pop("train", None)
         if "test" in kept and _has_test_folder(connection, dataset):
             del kept["test"]
+        if replaced := kept.get("dataset"):  # it can supply further channels, such as validation
+            kept |= {role: dataset for role, ref in kept.items() if ref == replaced and role != "test"}
         kept["dataset"] = dataset
     elif "train" in chosen:
         replaced = kept.pop("dataset", None)

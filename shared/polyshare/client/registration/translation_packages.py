@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from polyshare.api import AssetDocument
 from polyshare.client import queries
@@ -15,21 +17,26 @@ from polyshare.domain.assets import Kind, Visibility
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
-from polyshare.jobs import requirements
+from polyshare.jobs import requested_signature, requirements
 from polyshare.pickles import versions
 from polyshare.translation import excerpts, translators
 from polyshare.verify.document import job_request_of
 
 
 def of_file(
-    connection: Connection, model: AssetDocument, file: str | None, path: Path, progress: Progress
+    connection: Connection,
+    model: AssetDocument,
+    file: str | None,
+    signature: Mapping[str, Any],
+    path: Path,
+    progress: Progress,
 ) -> str | None:
     """Register the packages of the requirements at `path`; None if the translator has them. Raises Invalid."""
     found = requirements.read(path)
     for note in found.notes:
         progress.note(note)
     try:
-        image = _find(connection, model, file).translator.environment
+        image = _find(connection, model, file, signature).translator.environment
     except Invalid:
         if file:
             return None  # the registry refuses it, and lists the models
@@ -40,7 +47,9 @@ def of_file(
         raise Invalid(f"{path} can't be installed: {error.message}") from error
 
 
-def of_pickle(connection: Connection, model: AssetDocument, file: str | None, progress: Progress) -> str | None:
+def of_pickle(
+    connection: Connection, model: AssetDocument, file: str | None, signature: Mapping[str, Any], progress: Progress
+) -> str | None:
     """Register the packages that saved a model; None if the translator has them.
 
     A failure is only a warning: a translation may exist already, and else the job refuses a version that differs.
@@ -53,9 +62,10 @@ def of_pickle(connection: Connection, model: AssetDocument, file: str | None, pr
         return None  # the registry adds those of the training
     stated = Metadata.from_json((model.result or model).metadata).values().get("framework")
     with suppress(PolyshareError):  # the registry explains why a model has no readable files
-        if stated and not file and translators.named(str(stated)).environment not in versions.TRANSLATORS:
+        is_chosen = file or requested_signature.chooses_translator(signature)
+        if stated and not is_chosen and translators.named(str(stated)).environment not in versions.TRANSLATORS:
             return None
-        native = _find(connection, model, file)
+        native = _find(connection, model, file, signature)
         if (image := native.translator.environment) not in versions.TRANSLATORS:
             return None
         has = queries.environment(connection, image)
@@ -72,7 +82,9 @@ def of_pickle(connection: Connection, model: AssetDocument, file: str | None, pr
     return None
 
 
-def _find(connection: Connection, model: AssetDocument, file: str | None) -> translators.NativeModel:
+def _find(
+    connection: Connection, model: AssetDocument, file: str | None, signature: Mapping[str, Any]
+) -> translators.NativeModel:
     files = {one.path: one for one in list_files(connection, model)}
     wanted = [path for path in files if excerpts.is_within(path, file) or path in excerpts.DESCRIPTIONS]
 
@@ -81,7 +93,9 @@ def _find(connection: Connection, model: AssetDocument, file: str | None) -> tra
             opened.seek(offset)
             return opened.read(length)
 
-    with excerpts.folder({path: files[path].size for path in wanted}, read, file) as folder:
+    sizes = {path: files[path].size for path in wanted}
+    file = file or signature.get("model") or None
+    with excerpts.folder(*requested_signature.laid_over(signature, sizes, read), file) as folder:
         return translators.find(folder, file)
 
 

@@ -11,6 +11,7 @@ from typing import Literal
 from polyshare.api import CompleteJob, File, JobDocument
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action
+from polyshare.domain.channels import BASE
 from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import RESUMED
@@ -109,7 +110,7 @@ class Attempt:
                     unpacked += [(channel, entry, self.layout.channel(channel) / entry.path) for entry in entries]
             files.fetch(self.remote, unpacked)
             results.note_shadowed(self.layout, self.document.shadowed)
-        return channels
+        return [self._arrange_base(name) if name in self.document.bases else name for name in channels]
 
     def entries_of(self, channel: str) -> list[Entry]:
         """The files of an input channel; none if the job lacks the channel."""
@@ -198,6 +199,14 @@ class Attempt:
     def abort(self, reason: str) -> CompleteJob:
         """The completion of a job that can't go on. It keeps what a training has saved on this machine."""
         return self.failure(reason, self.publish_saved(saved.EVERYTHING))
+
+    def _arrange_base(self, role: str) -> str:
+        """Give a translation the files that the training had in its channel. Returns the translation's channel."""
+        channel = self.document.bases[role]
+        whole = self.layout.channel(role).rename(self.layout.work / role)
+        seen = whole / channel if (whole / channel).is_dir() else whole
+        seen.rename(self.layout.channel(BASE + channel))
+        return BASE + channel
 
     def _new_record(self) -> RunRecord:
         machine = environment.machine_class(self.limits.cpus)

@@ -18,6 +18,7 @@ from polyshare.catalogue.tables import assets, attestations, files, parents
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role
+from polyshare.domain.channels import BASE
 from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid
 from polyshare.operations.access import find, organisation_of
@@ -59,7 +60,7 @@ def listing(ports: Ports, caller: Caller, reference: str, cursor: str = "") -> C
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, now)
         children = sa.select(assets.c.id).join(parents, parents.c.asset == assets.c.id)
-        children = children.where(parents.c.parent == asset.id, READABLE, NOT_ERASED)
+        children = children.where(parents.c.parent == asset.id, ~parents.c.role.startswith(BASE), READABLE, NOT_ERASED)
         query = _STORED.where((attestations.c.asset == asset.id) | attestations.c.asset.in_(children), _ID.is_not(None))
         if cursor:
             query = query.where(attestations.c.row < int(cursor))

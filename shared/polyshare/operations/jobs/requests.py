@@ -37,7 +37,7 @@ from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
 
-_TRANSLATION_OPTIONS = "opset", "dtype", "example", "file", "max_loss"
+_TRANSLATION_OPTIONS = "opset", "dtype", "example", "file", "max_loss", "signature", "trained_by", "packages_last"
 _HAS_ACCESS = READABLE | evaluable_by(evaluation_grants.c.organisation == sa.bindparam("partner"))
 _INPUTS = (
     sa.select(assets, parents.c.role, _HAS_ACCESS.label("readable"))
@@ -104,6 +104,7 @@ def _add_request(document: JobDocument, request: JobRequest) -> None:
     elif request["schema"] == TRANSLATION_SCHEMA:
         document.gate = document.verifier = request["gate"]
         document.translate = {name: request.get(name) for name in _TRANSLATION_OPTIONS if name in request}
+        document.bases = request.get("bases", {})
     else:
         document.parameters = request["parameters"]
         document.evaluate = {name: request.get(name) for name in ("parameters", *OPTIONS)}
@@ -221,7 +222,9 @@ def channels_of(connection: sa.Connection, ports: Ports, row: JobRow, asset: Ass
             continue
         for channel, path, item in channel_files(role, items, itemgetter("path"), roles):
             channels.setdefault(channel, []).append({**item, "path": path})
-    source = _items(connection, asset.id, "source")
+    uses_code_of_model = "code" in (asset.request or {})
+    trained = next(parent for parent, role in inputs if role == "model") if uses_code_of_model else asset
+    source = _items(connection, trained.id, "source")
     if source:
         channels[CODE] = source
     return channels

@@ -38,8 +38,8 @@ _LINKS: sa.Select[Any] = (
 _PARENTS = _LINKS.with_only_columns(parents.c.asset.label("child"), parents.c.role, assets, READABLE.label("shown"))
 _CHILDREN = (
     sa.select(assets)
-    .join(parents, parents.c.asset == assets.c.id)
-    .where(parents.c.parent == sa.bindparam("asset"), READABLE, ACKNOWLEDGED)
+    .where(assets.c.id.in_(sa.select(parents.c.asset).where(parents.c.parent == sa.bindparam("asset"))))
+    .where(READABLE, ACKNOWLEDGED)
     .order_by(assets.c.created)
     .limit(_MAX_RELATIVES + 1)
 )

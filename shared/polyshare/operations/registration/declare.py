@@ -140,7 +140,8 @@ def _begin(
         kind, wanted = declaration.kind, declaration.registration.visibility
         values["visibility"] = admit_version(connection, caller, organisation, values["name"], kind, wanted, now)
     if declaration.kind == Kind.TRANSLATION and (model := lock_asset(connection, declaration.parents[0][0])):
-        values |= {"access": Access.MODEL, "visibility": model.visibility}
+        own = declaration.registration.visibility
+        values |= {"access": Access.OWN if own else Access.MODEL, "visibility": own or model.visibility}
     for position, (parent, role) in enumerate(declaration.parents):
         if role != "model":  # a translation is erased with its model, whenever it was declared
             hold_source(connection, parent)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Mapping
 from itertools import islice
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -14,6 +15,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Kind
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, Unavailable
+from polyshare.jobs import requested_signature
 from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket
 from polyshare.translation import excerpts, isolated_find
@@ -38,8 +40,8 @@ def detect(sizes: Mapping[str, int], read: excerpts.Read, file: str | None = Non
         _searches.release()
 
 
-def detect_stored(ports: Ports, model: Asset, file: str | None) -> str | None:
-    """Like `detect`, for a registered model."""
+def detect_stored(ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any] = {}) -> str | None:
+    """Like `detect`, for a registered model. `signature` is that of the request."""
     part = "result" if model.kind == Kind.MODEL else "content"
     with ports.catalogue.reading() as connection:
         rows = connection.execute(sa.select(files).where(files.c.asset == model.id, files.c.part == part))
@@ -55,4 +57,5 @@ def detect_stored(ports: Ports, model: Asset, file: str | None) -> str | None:
         key, start, _ = places[path]
         return ports.store().get_range(Bucket.BLOBS, key, start + offset, length)
 
-    return detect({path: size for path, (_, _, size) in places.items()}, read, file)
+    sizes = {path: size for path, (_, _, size) in places.items()}
+    return detect(*requested_signature.laid_over(signature, sizes, read), file or signature.get("model") or None)

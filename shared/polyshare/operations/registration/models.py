@@ -29,6 +29,7 @@ from polyshare.operations.registration.declare import (
     usable_parent,
 )
 from polyshare.operations.registration.environments import pin
+from polyshare.operations.registration.stored_paths import stored_paths
 from polyshare.operations.rule import READABLE, caller_values
 from polyshare.settings import Settings
 
@@ -53,6 +54,7 @@ def register_model(
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
+    _check_repeated(ports, body, linked)
     environment = pin(ports, caller, body.image)
     code: TrainingCode = {"program": None}
     if source.entries:
@@ -108,14 +110,21 @@ def _inputs(connection: sa.Connection, caller: Caller, body: RegisterModel, now:
         parent = usable_parent(connection, caller, reference, None, now, body.allow_revoked)
         if parent.state not in COMPLETE:
             raise Conflict(f"{reference} is {parent.state}: a training can use it when it is finished")
-        if parent.id in {other.id for other in found.values()}:
-            raise Invalid(f"{reference} is given for two channels: pass it once")
         found[channel] = parent
     if body.resume is not None:
         found[RESUMED] = _resumed(connection, caller, body.resume, now, body.allow_revoked)
         if sum(parent.id == found[RESUMED].id for parent in found.values()) > 1:
             raise Invalid(f"{body.resume} is an input too: resume from it, or pass it as an input")
     return found
+
+
+def _check_repeated(ports: Ports, body: RegisterModel, linked: Mapping[str, Asset]) -> None:
+    """An asset can supply several channels from its folders. Raises Invalid if a channel would get all its files."""
+    for channel, reference in body.inputs.items():
+        parent = linked[channel]
+        is_repeated = sum(other.id == parent.id for other in linked.values()) > 1
+        if is_repeated and not any(path.startswith(f"{channel}/") for path in stored_paths(ports, parent)):
+            raise Invalid(f"{reference} is given for two channels, but has no folder {channel}: pass it once")
 
 
 def _resumed(connection: sa.Connection, caller: Caller, reference: str, now: float, allow_revoked: bool) -> Asset:

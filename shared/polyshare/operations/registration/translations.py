@@ -15,10 +15,11 @@ from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.stages import has_translation_stage, was_translated
 from polyshare.catalogue.tables import assets, parents, stages
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Action, Caller, Kind, Role, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Action, Caller, Kind, Role, State, Visibility
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job_request import (
     TRANSLATION_SCHEMA,
+    FromTraining,
     JobRequest,
     TranslationOptions,
     TranslationRequest,
@@ -27,6 +28,7 @@ from polyshare.domain.job_request import (
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid
+from polyshare.jobs import requested_signature
 from polyshare.operations.access import organisation_of, partner_of, requester
 from polyshare.operations.evaluations.admission import REPLACEMENT, check_replacement
 from polyshare.operations.evaluations.pins import pin_before_change, unpin_unless_guarded
@@ -34,14 +36,15 @@ from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
 from polyshare.operations.registration.frameworks import detect_stored
+from polyshare.operations.registration.from_training import inherited
 from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, READABLE, caller_values, is_offered
-from polyshare.pickles import versions
 from polyshare.telemetry.tracing import continue_trace
 from polyshare.translation.options import REDUCED, ConversionOptions
 from polyshare.translation.translators import GATE, Translator, named
 
-_DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_loss")  # fields of a request
+# The fields of a request that decide its result.
+_DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_loss", "signature", "packages_last")
 
 
 def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered | Uploading, bool]:
@@ -55,6 +58,8 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         model = _model(connection, caller, body, now)
         dataset = _dataset(connection, caller, body, model, now)
     ConversionOptions(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
+    if body.signature is not None:
+        requested_signature.check(body.signature, body.file)
     if body.dtype in REDUCED and dataset is None:
         raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
     translator = _translator(ports, model, body)
@@ -62,14 +67,14 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     inputs = {"model": model}
     if dataset is not None:
         inputs["dataset"] = dataset
+    from_training = inherited(ports, caller, body, model, translator)
     with ports.catalogue.reading() as connection:
-        packages = body.packages
-        if packages is None and translator.environment in versions.TRANSLATORS:
-            packages = _packages_of_training(connection, caller, model, now)
-        if packages is not None:
-            inputs[PACKAGES] = usable_parent(connection, caller, packages, Kind.DATASET, now, body.allow_revoked)
+        if body.packages is not None:
+            inputs[PACKAGES] = usable_parent(connection, caller, body.packages, Kind.DATASET, now, body.allow_revoked)
+        for role, asset in from_training.inputs.items():
+            inputs[role] = usable_parent(connection, caller, asset, None, now, body.allow_revoked)
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
-    request = _request(body, translator, inputs, limits)
+    request = _request(body, translator, from_training.fields, inputs, limits)
 
     with ports.catalogue.reading() as connection:
         earlier = _translations_of(connection, caller, model, now)
@@ -90,7 +95,9 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     check_published(ports.settings, request["environment"])
     check_published(ports.settings, request["gate"])
     acknowledged = sum(other.state not in UNACKNOWLEDGED for other in earlier)
-    declaration = _declaration(request, inputs, partner, acknowledged, is_replacement=is_replacement)
+    declaration = _declaration(
+        request, inputs, partner, acknowledged, from_training.visibility, is_replacement=is_replacement
+    )
     return declare(ports, caller, declaration, None), True
 
 
@@ -158,7 +165,7 @@ def _dataset(connection: sa.Connection, caller: Caller, body: Translate, model: 
 
 def _translator(ports: Ports, model: Asset, body: Translate) -> Translator:
     """Raises Invalid if no translator supports the model's framework and the requested opset."""
-    translator = named(_framework(ports, model, body.file))
+    translator = named(_framework(ports, model, body.file, body.signature or {}))
     if body.opset is not None and body.opset > translator.opset:
         raise Invalid(
             f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
@@ -166,19 +173,12 @@ def _translator(ports: Ports, model: Asset, body: Translate) -> Translator:
     return translator
 
 
-def _packages_of_training(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:
-    """The id of the packages with which a model was trained, if the caller can read them."""
-    return connection.scalar(
-        sa.select(assets.c.id)
-        .join(parents, parents.c.parent == assets.c.id)
-        .where(parents.c.asset == model.id, parents.c.role == PACKAGES)
-        .where(assets.c.erased.is_(None), READABLE),
-        caller_values(caller, now),
-    )
-
-
 def _request(
-    body: Translate, translator: Translator, inputs: Mapping[str, Asset], limits: dict[str, float]
+    body: Translate,
+    translator: Translator,
+    from_training: FromTraining,
+    inputs: Mapping[str, Asset],
+    limits: dict[str, float],
 ) -> TranslationRequest:
     """The job's request, to which the translation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
@@ -189,6 +189,7 @@ def _request(
         "environment": resolve(translator.environment),
         "gate": resolve(GATE),
         **_options(body, translator),
+        **from_training,
         "inputs": {role: commitment_of(asset) for role, asset in inputs.items()},
         "limits": limits,
         "allow_revoked": body.allow_revoked,
@@ -205,6 +206,8 @@ def _options(body: Translate, translator: Translator) -> TranslationOptions:
         options["max_loss"] = body.max_loss
     if body.example is not None:
         options["example"] = True
+    if body.signature is not None:
+        options["signature"] = body.signature
     return options
 
 
@@ -213,7 +216,7 @@ def _translations_of(connection: sa.Connection, caller: Caller, model: Asset, no
     return connection.execute(
         sa.select(assets, READABLE.label("readable"))
         .join(parents, parents.c.asset == assets.c.id)
-        .where(parents.c.parent == model.id, assets.c.kind == Kind.TRANSLATION),
+        .where(parents.c.parent == model.id, parents.c.role == "model", assets.c.kind == Kind.TRANSLATION),
         caller_values(caller, now),
     ).all()
 
@@ -225,7 +228,13 @@ def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
 
 
 def _declaration(
-    request: TranslationRequest, inputs: Mapping[str, Asset], partner: str | None, earlier: int, *, is_replacement: bool
+    request: TranslationRequest,
+    inputs: Mapping[str, Asset],
+    partner: str | None,
+    earlier: int,
+    visibility: Visibility | None,
+    *,
+    is_replacement: bool,
 ) -> Declaration:
     """The declaration of a new translation. `earlier` is the number of the model's acknowledged translations."""
     model = inputs["model"]
@@ -240,7 +249,7 @@ def _declaration(
     choices = hashlib.sha256(repr([*map(request.get, _DECISIVE), linked, partner]).encode()).hexdigest()
     return Declaration(
         Kind.TRANSLATION,
-        Registration(organisation=model.organisation),
+        Registration(organisation=model.organisation, visibility=visibility),
         Manifest(()),
         linked,
         request,
@@ -260,10 +269,10 @@ def _includes(earlier: JobRequest | None, request: TranslationRequest) -> bool:
     return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
 
 
-def _framework(ports: Ports, model: Asset, file: str | None) -> str | None:
-    """The framework in the model's metadata, or else in its files. A training has searched its files already."""
-    if file:
-        return detect_stored(ports, model, file)
+def _framework(ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any]) -> str | None:
+    """The framework by the request, the model's metadata, or else its files. A training has searched its files."""
+    if file or requested_signature.chooses_translator(signature):
+        return detect_stored(ports, model, file, signature) or signature.get("framework")
     stated = str(Metadata.from_json(model.result_metadata or model.metadata).values().get("framework") or "")
     if stated:
         return stated

@@ -248,3 +248,9 @@ def test_the_runner_learns_whether_a_job_needs_cuda_13(
     world.deliver()
     (job,) = world.rows(sa.select(jobs.c.id).where(jobs.c.asset == model.id))
     assert world.runner.queue[job.id, 1].requires.get("cuda") == cuda
+
+
+def test_one_dataset_can_supply_several_channels_from_its_folders(world: World) -> None:
+    dataset = world.dataset({"train/a.csv": b"1", "validation/b.csv": b"22"}).id
+    model = world.model(None, inputs={"train": dataset, "validation": dataset})
+    assert files_in(world, model.id) == {"train/a.csv": 1, "validation/b.csv": 2}
