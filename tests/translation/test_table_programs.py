@@ -26,9 +26,17 @@ PROGRAMS = [
     "xgboost_file_with_pandas_categories",
     "catboost_file_after_scaler",
     "linear_model_beside_a_booster",
+    "catboost_binary",
+    "catboost_multiclass",
+    "catboost_regressor",
+    "catboost_only_categories",
+    "catboost_encoded_categories",
 ]
 SCALER = {"file": "bundle.pkl", "key": ["scaler"]}
 ON_HEAT = {"mean": [0], "std": [1], "columns": ["heat"]}
+FEW_CLAYS = {"name": "clay", "categories": ["red", "white", "bone china"]}
+SHELVES = {"name": "shelf", "categories": ["3", "5", "8"]}
+GLAZES = {"name": "glaze", "categories": ["matt", "gloss"]}
 MISTAKES = [
     ("bundle", {"key": None}, 'for example: {"model": "bundle.pkl", "key": ["model"], "steps": [' + json.dumps(SCALER)),
     ("bundle", {"key": "model"}, '"key" must be a list of keys'),
@@ -49,6 +57,9 @@ MISTAKES = [
     ("imputed_and_scaled_by_hand", {"labels": ["a"]}, "not a classifier"),
     ("xgboost_sparse", {"sparse": None}, 'add "sparse": true'),
     ("xgboost_file_with_names", {"columns": ["heat"]}, "the model takes 2 columns"),
+    ("catboost_binary", {"columns": None}, "lacks names of categories in the columns clay, shelf, glaze: list"),
+    ("catboost_binary", {"columns": [FEW_CLAYS, "heat", SHELVES, GLAZES, "damp"]}, "in the columns clay: list"),
+    ("catboost_only_categories", {"columns": [SHELVES, FEW_CLAYS]}, "in the columns clay: list"),
 ]
 
 

@@ -79,7 +79,7 @@ def _only_trees(model: Any, described: Description, *, is_file: bool) -> Any:
     if described.steps or described.sparse or any(one.has_texts for one in described.columns):
         return None
     first, *others = estimator_parts.steps(model)
-    if others or package_of(first) not in estimator_parts.BOOSTERS or categories(first):
+    if others or package_of(first) not in estimator_parts.BOOSTERS or estimator_parts.takes_categories(first):
         return None
     return first if is_file or not estimator_outputs.targets(first) else None
 
@@ -121,6 +121,10 @@ def categories(model: Any) -> dict[int, list[Any]]:
 
 def facts(estimator: Any, width: int) -> list[dict[str, Any]]:
     """The facts about an estimator's columns, as in column_facts.py."""
+    if estimator_parts.hashed_columns(estimator):
+        import catboost_categories  # late: other models don't need to import CatBoost
+
+        return catboost_categories.facts(estimator, width)
     known = categories(estimator)
     ranges = converted(estimator, estimator_outputs.labels(estimator), "float64", 13).ranges
     found = []
@@ -136,6 +140,10 @@ def answers(
     build: Builder, estimator: Any, table: Table, trees: Converted | None = None, *, raw: bool = False
 ) -> dict[str, str]:
     """The answers of an estimator by native method; `raw` ones include decision_function."""
+    if estimator_parts.hashed_columns(estimator):
+        import catboost_categories
+
+        estimator, table = catboost_categories.as_numbers(build, estimator, table)
     known = categories(estimator)
     if known:
         columns = [build.pick(table, [at])[0] for at in range(sum(block.width for block in table))]

@@ -32,11 +32,11 @@ _SEVERAL = (
 )
 
 
-def read(path: Path) -> catboost.CatBoost:
+def read(path: Path, format: str = "cbm") -> catboost.CatBoost:
     model = catboost.CatBoost()
-    model.load_model(str(path))
+    model.load_model(str(path), format)
     estimator = catboost.CatBoostClassifier() if len(model.classes_) else catboost.CatBoostRegressor()
-    estimator.load_model(str(path))
+    estimator.load_model(str(path), format)
     return estimator
 
 
@@ -64,7 +64,7 @@ def _ranges(graph: onnx.ModelProto, model: catboost.CatBoost) -> list[list[float
 
 def _graph(model: catboost.CatBoost, opset: int) -> onnx.ModelProto:
     """The model with input `features` (float32, [rows, features]) and its outputs."""
-    _check_features(model)
+    check_features(model)
     loss = str(model.get_all_params().get("loss_function", "")).partition(":")[0]
     if loss in _SEVERAL:
         raise Unsupported(f"models with several targets (loss {loss}) are not supported: train one for each")
@@ -94,14 +94,14 @@ def _graph(model: catboost.CatBoost, opset: int) -> onnx.ModelProto:
     return build.model(inputs, results)
 
 
-def _check_features(model: catboost.CatBoost) -> None:
-    for kind in ("cat", "text", "embedding"):
+def check_features(model: catboost.CatBoost) -> None:
+    """Raises Unsupported for features that have no ONNX form."""
+    for kind in ("text", "embedding"):
         indices = getattr(model, f"get_{kind}_feature_indices")()
         if indices:
             columns = ", ".join(model.feature_names_[at] for at in indices[:10])
-            name = {"cat": "categorical"}.get(kind, kind)
             raise Unsupported(
-                f"CatBoost does not export models with {name} features to ONNX (columns {columns}): "
+                f"CatBoost does not export models with {kind} features to ONNX (columns {columns}): "
                 f"encode them as numbers in a pipeline of scikit-learn, and train again without {kind}_features"
             )
 

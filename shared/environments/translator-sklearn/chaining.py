@@ -143,6 +143,9 @@ def _as_fitted(estimator: Any, table: pd.DataFrame) -> Any:
     """A table in the form that an estimator was fitted on: with its own names, as an array, or as a vector."""
     if estimator_parts.package_of(estimator) in estimator_parts.BOOSTERS:
         table = table.infer_objects()  # an imputer of texts and numbers returns objects
+    for at in estimator_parts.hashed_columns(estimator):
+        if table.dtypes.iloc[at].kind == "f":  # the codes of an OrdinalEncoder: CatBoost takes them only as integers
+            table = table.astype({table.columns[at]: int})
     if estimator_parts.fitted_width(estimator) is None:
         return table.iloc[:, 0].to_numpy()
     if names := _fitted_names(estimator):

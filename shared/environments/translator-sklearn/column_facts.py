@@ -1,7 +1,8 @@
 """Collects the facts that a fitted scikit-learn model has about its input columns.
 
 The facts of a column are `used`, and optionally `values` (its Categories) and hints for generating values: `range`,
-`between` or `text`. `has_texts` means that the model's description states so. An unused column has no facts.
+`between` or `text`. `has_texts` marks a column of texts, and `is_hashed` a categorical feature of CatBoost. An
+unused column has no facts.
 """
 
 from __future__ import annotations
@@ -17,9 +18,9 @@ from estimator_parts import (
     fitted_width,
     indices,
     inner_estimators,
-    pandas_categories,
     passed_columns,
     steps,
+    takes_categories,
 )
 
 Facts = dict[str, Any]
@@ -87,8 +88,9 @@ def _merge(mine: Facts, theirs: Facts) -> None:
 
 
 def _add_stated(facts: Facts, column: StatedColumn) -> None:
-    """The stated type counts only where the fitted steps know no values."""
-    if facts and column.has_texts and not categories_of(facts).known:
+    if "is_hashed" in facts:  # CatBoost refuses NaN as a category, but takes the empty text
+        _merge(facts, {"values": Categories(seen=column.categories, filled=[""])})
+    if facts and column.has_texts:
         facts["has_texts"] = True
 
 
@@ -99,7 +101,7 @@ def _of_step(step: Any, width: int) -> list[Facts]:
     if hasattr(step, "transformers_"):
         return _of_column_transformer(step, width)
     found = _of_inner_estimators(step, width)
-    if pandas_categories(step):
+    if takes_categories(step):
         import boosters  # only the environment translator-boosting has it
 
         return boosters.facts(step, width)

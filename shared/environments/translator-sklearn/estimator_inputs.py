@@ -184,7 +184,8 @@ def _described(facts: Facts) -> dict[str, Any]:
     """The hints of a column, and its dtype unless it has floating-point numbers."""
     found = {key: facts[key] for key in _HINTS if key in facts}
     values = categories_of(facts)
-    if "text" in facts or "has_texts" in facts:
+    is_free_text = "has_texts" in facts and not values.known
+    if "text" in facts or is_free_text:
         found["dtype"] = "string"
     elif values.dtype == "string":
         gaps = [MISSING] if values.takes_gaps else []

@@ -155,6 +155,16 @@ def indices(spec: Any, names: list[str]) -> list[int]:
     return [names.index(v) if isinstance(v, str) else int(v) for v in values]
 
 
+def takes_categories(step: Any) -> bool:
+    """Whether boosted trees take some columns as categories."""
+    return bool(hashed_columns(step) or pandas_categories(step))
+
+
+def hashed_columns(step: Any) -> list[int]:
+    """The positions of CatBoost's categorical features. The model has only hashes of their values."""
+    return list(step.get_cat_feature_indices()) if package_of(step) == "catboost" else []
+
+
 def pandas_categories(step: Any) -> dict[int, list[Any]]:
     """The pandas categories that boosted trees were trained with, by column."""
     if package_of(step) not in BOOSTERS:

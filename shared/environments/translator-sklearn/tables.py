@@ -17,7 +17,7 @@ import numpy as np
 import pandas as pd
 import texts
 from builder import Block, Builder, Table
-from categories import is_missing, missing_name
+from categories import Categories, is_missing, missing_name
 from chain import Step, as_frame
 from harness import Unsupported
 from scipy.sparse import csr_matrix, issparse
@@ -153,20 +153,28 @@ def _encoded(build: Builder, step: Any, table: Table) -> Table:
         answers = np.vstack([_answers(step, column, asked)[:, at : at + size] for asked in (_unknown(known), known)])
         at += size
         index = category_index(build, block, known)
-        found.append(Block(build.node("Gather", build.number(answers), index), size, build.dtype))
+        found.append(_looked_up(build, answers, index))
     return found
+
+
+def _looked_up(build: Builder, answers: np.ndarray, index: str) -> Block:
+    """The rows of an encoder's answers. A single column records its codes, which can be categories of CatBoost."""
+    block = Block(build.node("Gather", build.number(answers), index), answers.shape[1], build.dtype)
+    if block.width != 1:
+        return block
+    codes = [int(one) for one in np.unique(answers) if float(one).is_integer()]
+    return replace(block, values=Categories(seen=codes))
 
 
 def _label_encoded(build: Builder, step: Any, table: Table) -> Table:
     """Like `_encoded`, for an encoder of labels that was used on a feature."""
     (block,) = table
     known = as_frame(step.transform(step.classes_)).to_numpy()
-    size = known.shape[1]
-    unknown = np.full(size, getattr(step, "neg_label", 0))
+    unknown = np.full(known.shape[1], getattr(step, "neg_label", 0))
     if type(step).__name__ == "LabelEncoder" and _UNKNOWN_LABEL not in build.limits:
         build.limits.append(_UNKNOWN_LABEL)
     index = category_index(build, block, step.classes_)
-    return [Block(build.node("Gather", build.number(np.vstack([unknown, known])), index), size, build.dtype)]
+    return [_looked_up(build, np.vstack([unknown, known]), index)]
 
 
 def _unknown(known: np.ndarray) -> np.ndarray:

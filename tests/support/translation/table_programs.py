@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import pickle
 from pathlib import Path
 
@@ -19,7 +20,14 @@ from sklearn.impute import SimpleImputer
 from sklearn.linear_model import LogisticRegression, Ridge
 from sklearn.naive_bayes import GaussianNB
 from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import LabelBinarizer, LabelEncoder, MinMaxScaler, OneHotEncoder, StandardScaler
+from sklearn.preprocessing import (
+    LabelBinarizer,
+    LabelEncoder,
+    MinMaxScaler,
+    OneHotEncoder,
+    OrdinalEncoder,
+    StandardScaler,
+)
 from sklearn.tree import DecisionTreeClassifier
 
 from tests.support.translation.own_answers import describe, main, record
@@ -204,6 +212,68 @@ def linear_model_beside_a_booster():
     record({"prediction": models["linear"].predict(x)})
 
 
+def _with_categories(model, target, names=("clay", "heat", "shelf", "glaze", "damp")):
+    """Fit CatBoost without one clay and one shelf, which are then unknown categories. Returns all rows."""
+    table = kilns()
+    known = table[(table.clay != "black") & (table.shelf != 13)]
+    categorical = [name for name in names if name in ("clay", "shelf", "glaze")]
+    model.fit(known[list(names)], target(known), cat_features=categorical)
+    stated = {
+        name: {"name": name, "dtype": "string", "categories": sorted(map(str, set(known[name])))}
+        for name in categorical
+    }
+    describe(columns=[stated.get(name, name) for name in names])
+    return table[list(names)]
+
+
+def catboost_binary():
+    model = catboost.CatBoostClassifier(60, depth=4, max_ctr_complexity=4, model_size_reg=0, nan_mode="Max", **QUIET)
+    x = _with_categories(model, lambda rows: rows.stress > 2)
+    model.save_model("model.cbm")
+    record_classifier(model, x)
+    model.save_model("../model.json", format="json")
+    counters = json.loads(Path("../model.json").read_text())["features_info"]["ctrs"]
+    kinds = {element["combination_element"] for one in counters for element in one["elements"]}
+    assert len(kinds) == 3, "the combinations must have categories, thresholds and one-hot flags"
+
+
+def catboost_multiclass():
+    model = catboost.CatBoostClassifier(30, depth=4, max_ctr_complexity=3, **QUIET)
+    x = _with_categories(model, lambda rows: rows.state)
+    joblib.dump(model, "model.pkl")
+    record_classifier(model, x)
+
+
+def catboost_regressor():
+    kinds = ["Buckets:TargetBorderCount=3", "BinarizedTargetMeanValue", "Counter:Prior=2", "Borders:Prior=-1"]
+    model = catboost.CatBoostRegressor(40, depth=4, max_ctr_complexity=2, simple_ctr=kinds, **QUIET)
+    x = _with_categories(model, lambda rows: rows.stress)
+    model.save_model("model.cbm")
+    record({"prediction": model.predict(x)})
+
+
+def catboost_only_categories():
+    model = catboost.CatBoostRegressor(10, one_hot_max_size=10, **QUIET)
+    x = _with_categories(model, lambda rows: rows.stress, ("shelf", "clay"))
+    model.save_model("model.cbm")
+    record({"prediction": model.predict(x)})
+
+
+def catboost_encoded_categories():
+    table = kilns()
+    x = table[["heat", "clay", "glaze"]]
+    raw = columns(x)
+    encoders = {"clay": OrdinalEncoder(), "glaze": LabelEncoder()}
+    x["clay"] = encoders["clay"].fit_transform(x[["clay"]]).astype(int)
+    x["glaze"] = encoders["glaze"].fit_transform(x.glaze)
+    model = catboost.CatBoostClassifier(20, cat_features=list(encoders), **QUIET).fit(x, table.state)
+    joblib.dump({"model": model, **encoders}, "all.pkl")
+    describe(
+        key=["model"], columns=raw, steps=[{"file": "all.pkl", "key": [one], "columns": [one]} for one in encoders]
+    )
+    record_classifier(model, x)
+
+
 PROGRAMS = [
     bundle,
     columns_in_place,
@@ -218,6 +288,11 @@ PROGRAMS = [
     xgboost_file_with_pandas_categories,
     catboost_file_after_scaler,
     linear_model_beside_a_booster,
+    catboost_binary,
+    catboost_multiclass,
+    catboost_regressor,
+    catboost_only_categories,
+    catboost_encoded_categories,
 ]
 
 if __name__ == "__main__":

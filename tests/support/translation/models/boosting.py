@@ -236,13 +236,15 @@ def catboost_poisson(folder: Path) -> None:
     _catboost(folder, diabetes(), loss_function="Poisson")
 
 
-@add(CATBOOST, refused=r"categorical features to ONNX \(columns 2\).*encode them as numbers")
+@add(CATBOOST, "tree ensemble")
 def catboost_categories(folder: Path) -> None:
     import catboost
 
     x, y = with_categories()
     rows = [[*row[:2], str(int(row[2]))] for row in x.tolist()]
     model = catboost.CatBoostClassifier(iterations=5, verbose=0, allow_writing_files=False, cat_features=[2])
+    kind = {"name": "kind", "dtype": "string", "categories": sorted({row[2] for row in rows})}
+    (folder / "model" / "signature.json").write_text(json.dumps({"columns": ["first", "second", kind]}))
     model.fit(rows, y).save_model(str(folder / "model" / "model.cbm"))
 
 
