@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
@@ -93,3 +94,28 @@ def test_registry_without_the_route_must_be_upgraded() -> None:
 
     with listening(NoRoute) as url, pytest.raises(Unresolvable, match="upgrade it"):
         register_packages(Client(Profile(url + "/{function}", "token", "acme"))._connection, ["own"], "uv:sklearn")
+
+
+@pytest.mark.slow
+def test_hydra_installs_although_its_parser_has_no_wheel(tmp_path: Path) -> None:
+    environment = Environment("3.12.1", "aarch64-manylinux_2_28", {}, [])
+    Resolver(["hydra-core<1.4"], environment, tmp_path, tmp_path).install(tmp_path / "target", pytest.fail)
+    assert (tmp_path / "target/antlr4/Lexer.py").is_file()
+    assert list(tmp_path.glob("target/hydra_core-1.3.*")), "uv would fall back to a version without that parser"
+
+
+def test_forged_release_of_a_known_package_is_not_built(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "docopt-0.6.2").mkdir()
+    (tmp_path / "docopt-0.6.2/setup.py").write_text(f"open('{tmp_path}/ran', 'w')")
+    shutil.make_archive(str(tmp_path / "index/docopt/docopt-0.6.2"), "gztar", tmp_path, "docopt-0.6.2")
+    (tmp_path / "index/docopt/index.html").write_text('<a href="docopt-0.6.2.tar.gz">docopt-0.6.2.tar.gz</a>')
+    monkeypatch.setenv("UV_DEFAULT_INDEX", (tmp_path / "index").as_uri())
+    (tmp_path / "work").mkdir()
+    resolver = Resolver(
+        ["docopt"], Environment("3.12.1", "aarch64-manylinux_2_28", {}, []), tmp_path, tmp_path / "work"
+    )
+    notes: list[str] = []
+    with pytest.raises(Unresolvable):
+        resolver.install(tmp_path / "target", notes.append)
+    assert "Hash mismatch" in notes[0]
+    assert not (tmp_path / "ran").exists()

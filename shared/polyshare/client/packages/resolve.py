@@ -1,4 +1,7 @@
-"""Resolves and downloads requirements with uv, for the platform of a job. No package's code runs here."""
+"""Resolves and downloads requirements with uv, for the platform of a job.
+
+No package's code runs here, except the builds of the releases in `sdists`.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,7 @@ from pathlib import Path
 
 from polyshare.advice import installing
 from polyshare.api import Environment
+from polyshare.client.packages import sdists, wheels
 from polyshare.errors import Invalid
 from polyshare.jobs.requirements import without_passwords
 
@@ -48,7 +52,7 @@ class Resolver:
             raise Unresolvable(f"{without_passwords(line)} needs a build. {_BUILD_IT}")
         has = self.environment.packages
         wanted = self._file("wanted", self.lines)
-        inputs, own = self._compile_wanted(wanted)
+        inputs, own = self._compile_with_builds(wanted, note)
         pins = own
         if replaced := [name for name in own if name in has and not self._is_provided(name, own[name])]:
             try:
@@ -60,6 +64,43 @@ class Resolver:
             files = "-r", wanted, "-r", self._file("missing", missing), "--excludes", self._file("provided", provided)
             self._uv("install", *files, "--no-deps", "--target", str(target))  # `wanted` has indexes and hashes
         return {name: has[name] for name in provided if name in own}
+
+    def _compile_with_builds(self, wanted: str, note: Callable[[str], None]) -> tuple[list[str], dict[str, _Pin]]:
+        """Resolve the requirements, and again after each build of a wheel that they may need."""
+        while True:
+            try:
+                inputs, pins = self._compile_wanted(wanted)
+            except Unresolvable as error:
+                if not self._build_missing(error.message, note):
+                    raise
+            else:
+                if not self._build_missing(" ".join(pins), note):
+                    return inputs, pins
+
+    def _build_missing(self, outcome: str, note: Callable[[str], None]) -> bool:
+        """Build the known releases for the packages in a resolution's outcome. Returns whether a wheel is new."""
+        if "--no-index" in self.lines:
+            return False
+        is_new = False
+        for sdist in sdists.mentioned_in(outcome):
+            target = self.work / f"{sdist.name}-{sdist.version}"
+            if target.exists():
+                continue
+            target.mkdir()
+            pinned = self._file("sdist", [sdist.requirement])
+            try:  # not in `base`, whose uv.toml could choose the build's tools
+                self._run(["install", "-r", pinned, "--require-hashes", "--no-deps", f"--target={target}"], self.work)
+            except Unresolvable as error:
+                note(f"warning: {sdist.name} {sdist.version} has no wheel, and can't be built: {error.message}")
+                continue
+            self._built.mkdir(exist_ok=True)
+            wheels.pack(next(target.glob("*.dist-info")), self._built)
+            is_new = True
+        return is_new
+
+    @property
+    def _built(self) -> Path:
+        return self.work / "built"
 
     def _compile_wanted(self, wanted: str) -> tuple[list[str], dict[str, _Pin]]:
         """Resolve the requirements, if possible with the environment's large packages. Also returns uv's inputs."""
@@ -106,16 +147,20 @@ class Resolver:
         return str(path)
 
     def _uv(self, *arguments: str) -> None:
+        links = [f"--find-links={self._built}"] if self._built.is_dir() else []
+        self._run([*arguments, *links, "--only-binary=:all:"], self.base)
+
+    def _run(self, arguments: Sequence[str], folder: Path) -> None:
         uv = shutil.which("uv", path=sysconfig.get_path("scripts")) or shutil.which("uv")
         if uv is None:
             raise Unresolvable(f"uv is not installed: {installing.install('uv')}")
         target = self.environment
-        command = [uv, "pip", *arguments, "--quiet", "--color=never", "--only-binary=:all:", "--python", sys.executable]
+        command = [uv, "pip", *arguments, "--quiet", "--color=never", "--python", sys.executable]
         command += [f"--python-version={target.python}", f"--python-platform={target.platform}"]
         # As pip does: use the machine's certificates, and the next index if the first has no fitting version.
         environ = {"UV_SYSTEM_CERTS": "1", "UV_INDEX_STRATEGY": "unsafe-first-match", **os.environ}
         try:
-            subprocess.run(command, cwd=self.base, env=environ, capture_output=True, timeout=_SECONDS, check=True)
+            subprocess.run(command, cwd=folder, env=environ, capture_output=True, timeout=_SECONDS, check=True)
         except subprocess.TimeoutExpired as error:
             raise Unresolvable(f"uv took over {_SECONDS} s: is the package index slow?") from error
         except subprocess.CalledProcessError as error:
