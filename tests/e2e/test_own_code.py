@@ -129,3 +129,13 @@ def test_arguments_are_signed_and_repeated(stack: Machine, add: tuple[str, ...],
         with pytest.raises(Mismatch, match="other arguments"):
             signed_by(document)
     assert "takes no arguments" in stack.polyshare(*add[:7], "--", "fit", expect=1).stderr
+
+
+def test_trial_shows_whether_the_model_translates(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    trial = [*(word for word in add if word != "--no-translate"), "--trial", "-o"]
+    (code / "train.py").write_text(SAVE + "save(1)")
+    assert "ONNX failed: no supported model" in stack.polyshare(*trial, str(code.parent / "first")).stdout
+    imports = "import joblib; from sklearn.linear_model import Ridge\n"
+    (code / "train.py").write_text(imports + "joblib.dump(Ridge().fit([[1], [2]], [2, 4]), 'line.pkl')")
+    assert "verdict: agrees" in stack.polyshare(*trial, str(code.parent / "second"), timeout=600).stdout
+    assert (code.parent / "second/translation/model.onnx").is_file()

@@ -53,6 +53,8 @@ class Status(Shown, kw_only=True):
     """The translation that stands for a model: the pinned one, or else the newest."""
     translation_pinned: bool = False
     """Whether an alias with a requirement has pinned `translation`, so that a newer one doesn't simply replace it."""
+    translation_failure: str | None = None
+    """Why `translation` failed, or why the automatic translation could not be requested."""
     cursor: int
     """Pass it as `since` to wait for the next change."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from polyshare.api import AssetDocument, Relative
 from polyshare.cli.output import echo, fields, heading, label, style, when
@@ -49,7 +49,11 @@ def result_of(document: AssetDocument) -> dict[str, Scalar]:
 
 def verdict(document: AssetDocument) -> str | None:
     """Whether a translation gives the outputs of its model; None for other assets."""
-    result = result_of(document) if document.kind == "translation" else {}
+    return verdict_of(result_of(document)) if document.kind == "translation" else None
+
+
+def verdict_of(result: Mapping[str, object]) -> str | None:
+    """The verdict in the fields of a translation's result."""
     return "; ".join(str(result[name]) for name in ("agreement", "reduction") if name in result) or None
 
 

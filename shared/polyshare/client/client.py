@@ -282,6 +282,7 @@ class Client:
         cpus: int | None = None,
         gpus: int | None = None,
         allow_revoked: bool = False,
+        translate: bool = True,
         include: Sequence[str] = (),
         exclude: Sequence[str] = (),
         follow_links: bool = False,
@@ -309,6 +310,7 @@ class Client:
             observe: Observe the program.
             cpus: The number of cores.
             gpus: The number of this machine's GPUs.
+            translate: Also translate the model: check `translation` and `translation_failure`.
         """
         systems.require_linux("a trial", f"{systems.NO_SANDBOX} Without a trial, the registry runs the training.")
         from polyshare.client.local.trial import run_trial
@@ -323,6 +325,7 @@ class Client:
             "arguments": arguments,
             "observe": observe,
             "allow_revoked": allow_revoked,
+            "translate": translate,
             **limits,
         }
         training = Training(like, dataset, inputs or {}, parameters or {}, options)

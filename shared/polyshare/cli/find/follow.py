@@ -12,16 +12,19 @@ import click
 
 from polyshare.api import AssetDocument, Status
 from polyshare.cli import INTERRUPTED
-from polyshare.cli.document import print_data_report, print_title, verdict
+from polyshare.cli.document import print_data_report, print_title
 from polyshare.cli.find.stages import describe_stage
+from polyshare.cli.find.translation_outcome import print_translation_of
 from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
 from polyshare.domain.assets import COMPLETE, reference_of
-from polyshare.errors import printable
+from polyshare.errors import PolyshareError, printable
+from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from polyshare.client import Client
 
 _LOG_LINES = 20
+_REQUEST_SECONDS = 30  # for the registry to request the translation of a trained model
 
 
 @click.command()
@@ -34,7 +37,7 @@ def status(out: Output, ref: str, follow: bool) -> int:
         if follow:
             return follow_asset(out, client, ref)
         found = client.status(ref)
-    out.answer(found, lambda: _print(found))
+        out.answer(found, lambda: _print(client, found))
     return _code(found)
 
 
@@ -45,26 +48,46 @@ def follow_asset(out: Output, client: Client, ref: str, *, is_announced: bool = 
     """
     try:
         last = _follow(out, client, ref)
+        if last.state == "trained" and not last.erased and not out.as_json:
+            document = client.document(last.id)
+            _print_result(document)
+            if document.request and document.request.request.get("translate"):
+                last = _await_translation(out, client, last)
     except KeyboardInterrupt:
         echo(f"the job continues; to follow it again, run polyshare status {ref} --follow", err=True)
         return INTERRUPTED
-    if last.state in ("trained", "translated") and not last.erased and not out.as_json:
-        _print_result(client.document(last.id))
-    out.answer(last, lambda: _print_outcome(last, is_announced=is_announced))
+    out.answer(last, lambda: _print_outcome(client, last, is_announced=is_announced))
     return _code(last)
 
 
 def _print_result(document: AssetDocument) -> None:
     from polyshare.verify.document import data_report, facts
 
-    if document.kind == "translation":
-        echo(f"verdict: {verdict(document)}")
-        return
     if warning := facts(document).get("warnings"):
         warn(warning)
     if lines := data_report(document).lines:
         print_data_report(lines)
         echo()
+
+
+def _await_translation(out: Output, client: Client, model: Status) -> Status:
+    """The status of a trained model after its automatic translation. No problem here fails the command."""
+    try:
+        for _ in polls(_REQUEST_SECONDS, pause=0.1, longest=1):
+            model = client.status(model.id)
+            is_decided = any(stage.stage in ("translation registered", "not translated") for stage in model.stages)
+            if model.translation or is_decided:
+                break
+        if model.translation is None or client.status(model.translation).finished:
+            return model
+        echo("the model is trained; waiting for its translation to ONNX")
+        with _spinner(out) as spinner:
+            for translation in client.follow(model.translation):
+                spinner.update(_now(translation))
+        return client.status(model.id)
+    except PolyshareError as error:
+        warn(f"the outcome of the translation is unknown: {error.message}")
+        return model
 
 
 def _follow(out: Output, client: Client, ref: str) -> Status:
@@ -116,7 +139,7 @@ def _metrics(found: Status) -> str:
     return "  ".join(f"{name} {value}" for name, value in values.items())[:200]
 
 
-def _print(found: Status) -> None:
+def _print(client: Client, found: Status) -> None:
     print_title(label(found.organisation, found.name, found.version, found.id), found.kind, found.state)
     started = found.stages[0].at if found.stages else time.time()
     for stage in found.stages:
@@ -124,12 +147,13 @@ def _print(found: Status) -> None:
             echo(f"  {when(stage.at)}  {f'+{stage.at - started:.1f} s':>10}  {text}")
     if found.position:
         echo(f"  place {found.position} in the queue")
-    _print_outcome(found)
+    _print_outcome(client, found)
 
 
-def _print_outcome(found: Status, *, is_announced: bool = False) -> None:
+def _print_outcome(client: Client, found: Status, *, is_announced: bool = False) -> None:
     _print_withdrawal(found)
     _print_job(found)
+    print_translation_of(client, found)
     contract = found.address
     if contract and not found.anchored:
         contract += "  (not on the ledger yet)"

@@ -44,7 +44,7 @@ _OF_KIND: Mapping[str, _Words] = {
 def describe_stage(stage: Stage, status: Status) -> str | None:
     """The line of a stage; None if the stage tells a user nothing."""
     words = {**_OF_ALL, **_OF_KIND.get(status.kind, _OF_UPLOADS)}.get(stage.stage, stage.stage)
-    is_detail_shown_later = stage.detail in (status.reason, status.translation)
+    is_detail_shown_later = stage.detail in (status.reason, status.translation, status.translation_failure)
     if words is None or not stage.detail or is_detail_shown_later:
         return words
     return f"{words}: {stage.detail}"

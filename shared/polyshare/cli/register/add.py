@@ -191,8 +191,8 @@ class _WithArguments(click.Command):
     default=None,
     help="Observe the program, to describe its model for the translation.  [default: observe]",
 )
-@click.option("--follow", is_flag=True, help="Show the progress until the training is finished.")
-@click.option("--trial", is_flag=True, help="Run the training on this machine, and register nothing.")
+@click.option("--follow", is_flag=True, help="Show the progress until the model is trained and translated.")
+@click.option("--trial", is_flag=True, help="Train and translate on this machine, and register nothing.")
 @click.option(
     "-o",
     "--output",
@@ -250,6 +250,7 @@ def add_model(
         "parameters": pairs(parameters, "--param", _parameter),
         "arguments": arguments,
         "observe": observe,
+        "translate": not no_translate,
         "seconds": duration(limit),
         "memory": size(memory),
         "disk": size(disk, "--disk"),
@@ -268,7 +269,6 @@ def add_model(
             metadata=values,
             visibility=visibility,
             gpu_type=gpu_type,
-            translate=not no_translate,
             sign=sign,
             **training,
         )

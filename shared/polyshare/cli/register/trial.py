@@ -6,6 +6,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from polyshare.cli.document import print_data_report
+from polyshare.cli.find.translation_outcome import print_translated
 from polyshare.cli.output import Output, echo, fields, show_value, style
 from polyshare.data.stored_report import StoredReport
 from polyshare.domain.metadata import DATA_REPORT
@@ -26,6 +27,11 @@ def answer_trial(out: Output, trial: Trial) -> int:
             echo(style("the trial succeeded", fg="green", bold=True))
         else:
             echo(f"{style('the trial failed', fg='red', bold=True)}: {trial.reason}")
+        if trial.translation is not None:
+            echo("the model translates to ONNX")
+            print_translated(trial.translation)
+        elif trial.translation_failure:
+            echo(f"{style('the translation to ONNX failed', fg='yellow', bold=True)}: {trial.translation_failure}")
         echo(f"nothing was registered; its files are in {trial.folder}")
 
     out.answer({**asdict(trial), "folder": str(trial.folder)}, print_text)

@@ -6,11 +6,13 @@ import os
 import shutil
 import tempfile
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from polyshare.api import JobDocument, RegisterModel
+from polyshare.client.local import trial_translation
 from polyshare.client.local.job import LocalJob, local_job
 from polyshare.client.registration.package_dataset import build_packages
 from polyshare.client.registration.training import TrainingPlan
@@ -18,10 +20,10 @@ from polyshare.client.registration.training_packages import replace_packages
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
 from polyshare.domain.channels import PACKAGES, check_channels
-from polyshare.domain.job_request import CONTRACT_REVISION
+from polyshare.domain.job_request import CONTRACT_REVISION, trained_by
 from polyshare.domain.log_tail import LogFollower
 from polyshare.domain.saved import SAVED
-from polyshare.errors import Conflict, Invalid
+from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.jobs import contract, outputs, packages, results, saved, sizing
 from polyshare.sandbox import environment, machine
 from polyshare.sandbox.limits import Limits
@@ -40,6 +42,10 @@ class Trial:
     reason: str  # why a registered training would have failed
     metadata: dict[str, Any]  # that the model would get, such as its metrics
     warnings: list[str]
+    translation: dict[str, Any] | None = (
+        None  # the metadata of the model's translation, whose files are in `translation`
+    )
+    translation_failure: str = ""  # why the model does not translate; the trial succeeds nevertheless
 
 
 def run_trial(
@@ -65,7 +71,32 @@ def run_trial(
         if not job.layout.has_packages:
             warnings += packages.not_installed(job.layout.code, prepared.reference)
         metadata = {} if reason else results.metadata(job.layout)
-    return Trial(folder, not reason, reason, metadata, warnings)
+        trial = Trial(folder, not reason, reason, metadata, warnings)
+        if trial.succeeded and request.translate:
+            return _with_translation(trial, job, plan, progress)
+    return trial
+
+
+def _with_translation(trial: Trial, job: LocalJob, plan: TrainingPlan, progress: Progress) -> Trial:
+    progress.note("translating the model to ONNX")
+    request = plan.request
+    program = request.program if job.layout.code.is_dir() else None
+    training = {
+        "environment": request.image,
+        "program": program,
+        "contract": CONTRACT_REVISION,
+        "observe": request.observe,
+    }
+    if program is not None:  # the run has changed its copy of the source
+        job.layout.code.rename(job.layout.work / "used-code")
+        _add_code(job, plan)
+    usual = _limits(_document(RegisterModel(image=request.image), job), job)  # not those chosen for the training
+    prepare = partial(_prepare, progress=progress)
+    try:
+        metadata = trial_translation.translate(job.layout, trial.folder, trained_by(training), prepare, usual)
+    except PolyshareError as error:
+        return replace(trial, translation_failure=error.message)
+    return replace(trial, translation=dict(metadata))
 
 
 def _is_empty_folder(path: Path) -> bool:

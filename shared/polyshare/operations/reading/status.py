@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -15,7 +16,7 @@ from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage
 from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
 from polyshare.context import Ports
-from polyshare.domain.assets import Action, Caller, Kind, Role
+from polyshare.domain.assets import Action, Caller, Kind, Role, State
 from polyshare.domain.training_log import read_metrics
 from polyshare.errors import Forbidden
 from polyshare.operations.access import find
@@ -46,6 +47,7 @@ _POSITION = sa.select(_PLACES.c.place).where(_PLACES.c.id == sa.bindparam("job")
 _ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
 _ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
 _REVOKED_SOURCE = sa.select(assets.c.id).where(assets.c.id.in_(_ABOVE.select()), assets.c.revoked.is_not(None)).limit(1)
+_FAILURE = sa.select(assets.c.reason).where(assets.c.id == _MINE, assets.c.state == State.FAILED)
 _FACTS = (
     sa.select(
         jobs.c.id.label("job"),
@@ -71,6 +73,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         facts = connection.execute(_FACTS, mine).one()
         chosen = chosen_translation(connection, caller, asset, ports.clock.now())
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
+        translation_failure = _translation_failure(connection, chosen.translation, rows)
         position = None
         if facts.job_state == JobState.QUEUED:
             position = connection.scalar(_POSITION, {"job": facts.job})
@@ -102,6 +105,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         non_finite_metrics={name: str(value) for name, value in newest.items() if not math.isfinite(value)},
         translation=chosen.translation,
         translation_pinned=chosen.is_pinned,
+        translation_failure=translation_failure if asset.erased is None else None,
         cursor=rows[-1].row if rows else 0,
     )
 
@@ -134,6 +138,15 @@ def queue(ports: Ports, caller: Caller) -> Queue:
         asset_and_name = (row.id, row.name) if row.shown else ()
         jobs_shown.append(QueuedJob(row.organisation, row.action, row.state, row.created, row.place, *asset_and_name))
     return Queue(jobs_shown, truncated=len(rows) > _MOST_JOBS)
+
+
+def _translation_failure(
+    connection: sa.Connection, translation: str | None, reached: Sequence[sa.Row[Any]]
+) -> str | None:
+    """`reached` are the stages of the translation's model."""
+    if translation is None:
+        return next((row.detail for row in reached if row.stage == "not translated"), None)
+    return connection.scalar(_FAILURE, {"asset": translation})
 
 
 @lru_cache(_KEPT_LOGS)

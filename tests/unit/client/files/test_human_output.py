@@ -65,3 +65,17 @@ def test_a_model_from_the_queue_to_a_revoked_dataset(server, alice, run):
     assert ["dataset", "acme/digits@1"] in rows(shown)
     assert "made from acme/digits@1, which is REVOKED" in shown
     assert "REVOKED: wrong labels" in run("show", dataset.id)
+
+
+def test_status_of_a_model_says_why_it_has_no_translation(server, alice, run):
+    world = server.world
+    unsupported = world.model(world.dataset().id).id
+    world.settle(sweeps=1)
+    assert "the translation to ONNX failed: unsupported framework" in run("status", unsupported)
+    model = world.model(world.dataset().id, parameters={"framework": "sklearn"}).id
+    while (translation := alice.status(model).translation) is None:
+        assert world.deliver() or world.runner.run_next()
+    assert "failed" not in run("status", model)
+    alice.cancel(translation)
+    world.settle()
+    assert f"the translation to ONNX failed: {alice.status(translation).reason}" in run("status", model, "--follow")

@@ -1,0 +1,39 @@
+"""The outcome of a translation, in the status of the translation or of its model."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from polyshare.api import Status
+from polyshare.cli.document import result_of, verdict_of
+from polyshare.cli.output import echo, style
+from polyshare.errors import Erased, NotFound
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
+
+
+def print_translation_of(client: Client, found: Status) -> None:
+    """Print how an asset's translation has ended, if it has one or is one."""
+    if found.erased:
+        return
+    if found.translation_failure:
+        echo(f"{style('the translation to ONNX failed', fg='yellow', bold=True)}: {found.translation_failure}")
+        return
+    translation = found.id if found.state == "translated" else found.translation
+    if translation is None:
+        return
+    try:
+        print_translated(result_of(client.document(translation)))
+    except (Erased, NotFound):
+        echo("the translation to ONNX is not available")
+
+
+def print_translated(result: Mapping[str, object]) -> None:
+    """Print the fields of a translation's result that its users must know."""
+    if verdict := verdict_of(result):
+        echo(f"verdict: {verdict}")
+    for name in ("preprocessing", "notes"):
+        for line in str(result.get(name) or "").splitlines():
+            echo(f"{name}: {line}")
