@@ -47,7 +47,7 @@ def translate(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]
         mounts = tuple(mount for mount in prepare("uv:gate").mounts if mount.inside != PROGRAMS)
         return replace(prepare("uv:gate"), mounts=(*mounts, Mount(programs, PROGRAMS)), programs=programs)
 
-    def found(_folder: Path) -> NativeModel:
+    def found(*_: object) -> NativeModel:
         translator = Translator("handmade", "uv:handmade", ("handmade",), lambda _path: True, "case.json", 21)
         return NativeModel(translator, "case.json", Signature())
 

@@ -39,11 +39,11 @@ class Residents:
             process.kill()
             process.communicate()
 
-    def translate(self, model: Path, data: Path | None, work: Path) -> pipeline.Translated:
+    def translate(self, model: Path, data: Path | None, work: Path, **more: object) -> pipeline.Translated:
         """Translate a model as a job does. Raises TranslationFailed."""
         work.mkdir()
         return pipeline.translate(
-            self._execute, work=work, model=model, data=data, prepare=self.prepare, find=translators.find
+            self._execute, work=work, model=model, data=data, prepare=self.prepare, find=translators.find, **more
         )
 
     def run(

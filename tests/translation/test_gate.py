@@ -49,7 +49,7 @@ def translate(programs: Path, tmp_path: Path) -> Callable[..., Certificate]:
         mounts = tuple(mount for mount in gate.mounts if mount.inside != PROGRAMS)
         return replace(gate, mounts=(*mounts, Mount(programs, PROGRAMS)), programs=programs)
 
-    def found(_folder: Path) -> NativeModel:
+    def found(*_: object) -> NativeModel:
         translator = Translator("handmade", "uv:handmade", ("handmade",), lambda _path: True, "case.json", 21)
         return NativeModel(translator, "case.json", Signature())
 

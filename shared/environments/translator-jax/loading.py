@@ -3,6 +3,9 @@
 signature.json has `model` (the source), `function` (default "apply"), `parameters` (.npz or .safetensors; default the
 only one), `inputs` (name, dtype and shape of each, in the function's order), and optionally `outputs` (name and role of
 each) and `classes`. Slashes in the names of parameters nest them; without slashes, dots do.
+
+With `source`, a file of the training's source, `model` names the parameters instead; they can be Flax's .msgpack too.
+Then `class` and `arguments` can name a module of Flax instead of a function.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ import jax
 import jax.numpy as jnp
 import numpy as np
 import safetensors.numpy
+import training_source
 from harness import Unsupported
 
 DTYPES = ("float16", "float32", "float64", "int8", "int16", "int32", "uint8", "bool")
@@ -49,6 +53,29 @@ def load(folder: Path, file: str, settings: dict[str, Any]) -> Callable[..., dic
     """The model as a function from its inputs, in order, to its outputs by name. Runs the model's source."""
     if settings["double"]:
         jax.config.update("jax_enable_x64", True)
+    if settings["source"] and not file.endswith(".py"):
+        function, parameters = _of_training(settings), _read(folder / file)
+    else:
+        function, parameters = _of_file(folder, file, settings), _parameters(folder, settings["parameters"])
+
+    def model(*inputs: Any) -> dict[str, Any]:
+        return _named(function(parameters, *inputs), settings["outputs"])
+
+    return model
+
+
+def _of_training(settings: dict[str, Any]) -> Any:
+    name = settings["class"] or settings["function"]
+    found = training_source.has(settings["source"]) and training_source.definition(name, settings["source"])
+    if not callable(found):
+        raise Unsupported(f"the training's source has no {name!r} in {settings['source']}: correct the signature")
+    if not settings["class"]:
+        return found
+    module = found(**settings["arguments"])
+    return lambda saved, *inputs: module.apply(saved if "params" in saved else {"params": saved}, *inputs)
+
+
+def _of_file(folder: Path, file: str, settings: dict[str, Any]) -> Any:
     sys.path.insert(0, str((folder / file).parent))
     spec = importlib.util.spec_from_file_location("model_source", folder / file)
     if spec is None or spec.loader is None:
@@ -63,12 +90,7 @@ def load(folder: Path, file: str, settings: dict[str, Any]) -> Callable[..., dic
         raise Unsupported(
             f'{file} has no function {settings["function"]!r}: name the model\'s in signature.json as "function"'
         )
-    parameters = _parameters(folder, settings["parameters"])
-
-    def model(*inputs: Any) -> dict[str, Any]:
-        return _named(function(parameters, *inputs), settings["outputs"])
-
-    return model
+    return function
 
 
 def settings_of(stated: dict[str, Any], inputs: list[dict[str, Any]]) -> dict[str, Any]:
@@ -79,6 +101,9 @@ def settings_of(stated: dict[str, Any], inputs: list[dict[str, Any]]) -> dict[st
     ]
     return {
         "function": str(stated.get("function") or "apply"),
+        "source": str(stated.get("source") or ""),
+        "class": str(stated.get("class") or ""),
+        "arguments": stated.get("arguments") or {},
         "parameters": str(stated.get("parameters") or ""),
         "outputs": outputs,
         "double": any(one["dtype"] == "float64" for one in inputs),
@@ -94,11 +119,19 @@ def _parameters(folder: Path, name: str) -> dict[str, Any]:
             f"there {'are several files' if files else 'is no file'} of parameters (.npz or .safetensors): name one in "
             'signature.json as "parameters"'
         )
-    if files[0].suffix == ".npz":
-        with np.load(files[0], allow_pickle=False) as arrays:
+    return _read(files[0])
+
+
+def _read(path: Path) -> dict[str, Any]:
+    if path.suffix == ".msgpack":
+        from flax import serialization
+
+        return dict(jax.tree.map(jnp.asarray, serialization.msgpack_restore(path.read_bytes())))
+    if path.suffix == ".npz":
+        with np.load(path, allow_pickle=False) as arrays:
             flat = {key: arrays[key] for key in arrays.files}
     else:
-        flat = safetensors.numpy.load_file(files[0])
+        flat = safetensors.numpy.load_file(path)
     separator = "/" if any("/" in key for key in flat) else "."
     nested: dict[str, Any] = {}
     for key, array in sorted(flat.items()):

@@ -9,6 +9,7 @@ import harness
 import jax
 import loading
 import numpy as np
+import scaling
 
 
 def load(folder: Path, file: str) -> harness.Ready:
@@ -26,4 +27,4 @@ def _answer(folder: Path, file: str, signature: dict[str, Any]) -> harness.Answe
 
 
 if __name__ == "__main__":
-    harness.predict(load)
+    harness.predict(scaling.loader(load))

@@ -14,6 +14,7 @@ import jax2onnx
 import loading
 import onnx
 import purity
+import scaling
 from jax import export
 from onnx import numpy_helper
 
@@ -123,4 +124,4 @@ def _narrow_biases(model: onnx.ModelProto) -> None:
 
 
 if __name__ == "__main__":
-    harness.translate(convert)
+    harness.translate(scaling.converter(convert))

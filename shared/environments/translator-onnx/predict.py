@@ -9,6 +9,7 @@ import harness
 import numpy as np
 import onnx_file
 import onnxruntime
+import scaling
 from weights import Weights
 
 
@@ -42,4 +43,4 @@ def _typed(array: np.ndarray, dtype: str) -> np.ndarray:
 
 
 if __name__ == "__main__":
-    harness.predict(load)
+    harness.predict(scaling.loader(load))

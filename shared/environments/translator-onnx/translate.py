@@ -6,10 +6,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+import graph
 import harness
 import onnx
 import onnx_file
 import processing
+import scaling
 from constant_branches import without_known_branches
 from onnx import version_converter
 from weights import Weights
@@ -55,7 +57,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
         "dtype_reason": "the file's own",
         "inputs": inputs,
         "outputs": outputs,
-        "classes": next(iter(maps.values()), []),
+        "classes": next(iter(maps.values()), []) or graph.classes(model, options["stated"].get("classes")),
         "native": {"maps": maps, "values": values},
     }
     data, session = weights.beside(model, options["out"]), cache(onnx_file.session_of)
@@ -66,4 +68,4 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
 
 
 if __name__ == "__main__":
-    harness.translate(convert)
+    harness.translate(scaling.converter(convert))

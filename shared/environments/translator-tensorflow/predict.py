@@ -7,6 +7,7 @@ from typing import Any
 
 import harness
 import loading
+import scaling
 
 
 def load(folder: Path, file: str) -> harness.Ready:
@@ -19,4 +20,4 @@ def load(folder: Path, file: str) -> harness.Ready:
 
 
 if __name__ == "__main__":
-    harness.predict(load)
+    harness.predict(scaling.loader(load))

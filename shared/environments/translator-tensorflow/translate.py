@@ -10,6 +10,7 @@ import exact_scales
 import graph
 import harness
 import loading
+import scaling
 import tensorflow as tf
 import tf2onnx
 
@@ -44,4 +45,4 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
 
 
 if __name__ == "__main__":
-    harness.translate(convert)
+    harness.translate(scaling.converter(convert))

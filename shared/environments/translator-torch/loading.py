@@ -1,12 +1,13 @@
 """Loads a PyTorch model, or a Keras model on PyTorch. Runs only inside a sandbox: most of these files are programs.
 
-Supported are torch.export's .pt2, TorchScript, state dicts (torch.save or safetensors) together with the model's
-source, and Keras files.
+Supported are torch.export's .pt2, TorchScript, Keras files, and weights (torch.save or safetensors) together with the
+model's source or its observed skeleton.
 """
 
 from __future__ import annotations
 
 import functools
+import json
 import math
 import os
 import random
@@ -24,8 +25,12 @@ import harness
 import module_from_source
 import numpy as np
 import purity
+import skeleton
 import torch
+import training_source
 from torch.utils import _pytree as pytree
+
+from polyshare.pickles import torch_weights
 
 warnings.filterwarnings("ignore")
 torch.set_num_threads(1)
@@ -115,6 +120,7 @@ def examples(inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
             known = EXAMPLE_ROWS
             if axis > 0:
                 known = free.setdefault(size or (number, axis), 16 + 8 * len(free))
+                known = max(EXAMPLE_ROWS, one.get("sizes", {}).get(size, [known])[0])
             sizes.append(size if isinstance(size, int) else known)
         dtype = _dtype(one["dtype"])
         numbers = torch.linspace(0.1, 1, math.prod(sizes)) if dtype.is_floating_point else torch.ones(math.prod(sizes))
@@ -183,27 +189,20 @@ def _script(path: Path, stated: dict[str, Any]) -> Loaded:
 
 
 def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
-    if _head(path)[8:9] == b"{":
-        from safetensors.torch import load_file
-
-        state, by = load_file(path), "safetensors"
-    else:
-        try:
-            state, by = torch.load(path, map_location="cpu", weights_only=True), "torch.load, weights only"
-        except Exception as error:  # weights_only raises various errors
-            raise harness.Unsupported(
-                f"{path.name} is more than a state dict, and a pickle's code is not run: save the model's "
-                "state_dict(), or the model with torch.export.save"
-            ) from error
-    if not isinstance(state, dict) or not all(isinstance(one, torch.Tensor) for one in state.values()):
-        raise harness.Unsupported(f"{path.name} is not a state dict: save model.state_dict()")
+    by = "safetensors" if torch_weights.is_safetensors(path) else "torch.load, weights only"
+    state = _state(path, stated)
     source, kind = stated.get("source"), stated.get("class")
+    if observed := stated.get("skeleton"):
+        called = skeleton.build(folder / observed, state)
+        return _module(called, str(kind), by, [f"any: {observed} is a program"], stated)
     if not isinstance(source, str) or not isinstance(kind, str):
         raise harness.Unsupported(
-            "a state dict has only weights: add the model's source, and to signature.json "
-            '"source": "model.py", "class": "Net" and, if its constructor has any, "arguments": {"hidden": 32}; and '
-            + STATED
+            "a state dict has only weights, and a pickle's code is not run: describe the model in signature.json, or "
+            'with --signature. State "source": "model.py" (beside the weights, or in the training\'s source), '
+            '"class": "Net" and, if its constructor has any, "arguments": {"hidden": 32}; and ' + STATED
         )
+    if not (folder / source).is_file() and training_source.has(source):
+        folder = training_source.FOLDER
     make = functools.partial(module_from_source.build, folder, source, kind, stated.get("arguments") or {}, state)
     with purity.Watch(folder) as watch:
         module = make()
@@ -218,6 +217,25 @@ def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
         )
     loaded.limits.extend([*watch.limits, *changed])
     return loaded
+
+
+def _state(path: Path, stated: dict[str, Any]) -> torch_weights.State:
+    """The weights in a state dict, a checkpoint or a pickled module. Raises harness.Unsupported."""
+    try:
+        states = torch_weights.states(torch_weights.read(path))
+    except Exception as error:  # a damaged pickle raises various errors
+        raise harness.Unsupported(f"{path.name} can't be read as weights of PyTorch: {str(error)[:300]}") from error
+    states = {key: state for key, state in states.items() if any(one.ndim for one in state.values())}
+    if not states:
+        raise harness.Unsupported(
+            f"{path.name} is not a state dict, and a pickle's code is not run: save model.state_dict()"
+        )
+    key = stated.get("key", [])
+    for own, state in states.items():
+        if list(own) == key or (len(states) == 1 and not key):
+            return state
+    keys = " or ".join(json.dumps(own) for own in list(states)[:8])
+    raise harness.Unsupported(f'state where the weights are in {path.name}, with "key": {keys}')
 
 
 def _answers(module: Callable[..., list[torch.Tensor]], inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
@@ -269,9 +287,10 @@ def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[
     if not answers or not all(isinstance(one, torch.Tensor) for one in answers):
         raise harness.Unsupported("the model returns something other than tensors: change its forward")
     outputs = _outputs(len(answers), [one["name"] for one in inputs])
+    tried = {axis: own for one in inputs for axis, own in one.get("sizes", {}).items()}
     if isinstance(module, torch.jit.ScriptModule):
-        return Loaded(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), {}, limits)
-    return Loaded(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), {}, limits)
+        return Loaded(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), tried, limits)
+    return Loaded(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), tried, limits)
 
 
 def _stated_inputs(stated: dict[str, Any], kind: str) -> list[dict[str, Any]]:
@@ -283,7 +302,7 @@ def _stated_inputs(stated: dict[str, Any], kind: str) -> list[dict[str, Any]]:
             raise harness.Unsupported(f"the input {one} of signature.json lacks name, dtype or shape: {STATED}")
     if not inputs:
         raise harness.Unsupported(f"the inputs of a {kind} are unknown: {STATED}")
-    return [{key: one[key] for key in ("name", "dtype", "shape")} for one in inputs]
+    return [{key: one[key] for key in ("name", "dtype", "shape", "sizes") if key in one} for one in inputs]
 
 
 def _zero_padding(module: Any) -> list[str]:

@@ -12,6 +12,7 @@ import harness
 import numpy as np
 import purity
 import torch
+import training_source
 
 
 def build(
@@ -30,13 +31,24 @@ def build(
             f'{kind} can\'t be made with "arguments": {arguments} of signature.json: {error}'
         ) from error
     try:
-        module.load_state_dict(state, assign=True)  # keeps the precision of the state
+        module.load_state_dict(_without_prefix(state, module), assign=True)  # keeps the precision of the state
     except RuntimeError as error:
         raise harness.Unsupported(f"the state dict does not fit {kind} of {source}: {error}") from error
     return module.eval()
 
 
+def _without_prefix(state: dict[str, torch.Tensor], module: torch.nn.Module) -> dict[str, torch.Tensor]:
+    """DataParallel, torch.compile and Lightning put a prefix before the names of a module's weights."""
+    prefix = next(iter(state)).partition(".")[0] + "."
+    stripped = {name.removeprefix(prefix): one for name, one in state.items()}
+    return stripped if stripped.keys() == module.state_dict().keys() else state
+
+
 def _class(folder: Path, source: str, name: str) -> Any:
+    if folder == training_source.FOLDER:
+        if callable(made := training_source.definition(name, source)):
+            return made
+        raise harness.Unsupported(f'{source} has no class or function {name!r}: correct "class" in the signature')
     path = folder / source
     if ".." in Path(source).parts or not path.is_file():
         raise harness.Unsupported(f'signature.json names the "source" {source!r}, which is not there')

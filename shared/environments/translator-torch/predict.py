@@ -5,16 +5,20 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import adapter
 import harness
 import loading
 import pretrained
+import scaling
 import torch
 
 
 def load(folder: Path, file: str) -> harness.Ready:
+    if (folder / file / adapter.CONFIG).is_file():
+        return lambda signature: _answer(pretrained.load(folder / file, signature["native"]))
     if (folder / file).is_dir():
-        model = pretrained.load(folder / file)
-        return lambda _: lambda arrays: model.call(model.module, {k: torch.from_numpy(v) for k, v in arrays.items()})
+        model = pretrained.load(folder / file, {})
+        return lambda _: _answer(model)
     early = None  # other files can be loaded only once the signature is known
     if loading.kind_of(folder / file) in loading.SELF_DESCRIBING:
         early = loading.load(folder, file, {})
@@ -28,5 +32,9 @@ def load(folder: Path, file: str) -> harness.Ready:
     return ready
 
 
+def _answer(model: pretrained.Pretrained) -> harness.Answer:
+    return lambda arrays: model.call(model.module, {name: torch.from_numpy(one) for name, one in arrays.items()})
+
+
 if __name__ == "__main__":
-    harness.predict(load)
+    harness.predict(scaling.loader(load))

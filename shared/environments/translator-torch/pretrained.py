@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import adapter
 import processing
 import torch
 from harness import Unsupported
@@ -36,13 +37,13 @@ class Pretrained:
     missing: list[str] = field(default_factory=list)  # weights that the files lack; they are NaN
 
 
-def load(folder: Path) -> Pretrained:
+def load(folder: Path, stated: dict[str, Any]) -> Pretrained:
     """Load the model with the library that saved it. Raises Unsupported."""
     torch.seed()  # weights that a library draws at random must differ between the converter and the native run
     config = processing.read(folder / "config.json")
     kind = processing.read(folder / "config_sentence_transformers.json").get("model_type", "SentenceTransformer")
-    if (folder / "adapter_config.json").is_file():
-        raise Unsupported("the folder has a PEFT adapter: save model.merge_and_unload() in a new folder")
+    if (folder / adapter.CONFIG).is_file():
+        return _of_transformer(*adapter.merged(folder, stated))
     if config.get("quantization_config"):
         raise Unsupported("the weights are quantised: import the original model, and translate it with --dtype int8")
     if "architecture" in config:
@@ -73,6 +74,10 @@ def _transformer(folder: Path, config: dict[str, Any]) -> Pretrained:
     missing = [name for name, _ in model.named_parameters() if name in found["missing_keys"]]
     for name in missing:
         model.get_parameter(name).data.fill_(torch.nan)
+    return _of_transformer(model, missing)
+
+
+def _of_transformer(model: Any, missing: list[str]) -> Pretrained:
     kind, parameters = type(model).__name__, inspect.signature(model.forward).parameters
     config = model.config.to_dict() | {"architectures": [kind]}
     unused = {"position_ids"}

@@ -20,6 +20,7 @@ import onnx
 import onnx_ir
 import pretrained_export
 import processing
+import scaling
 import torch
 import weights
 from torch.export import Dim
@@ -27,6 +28,7 @@ from torch.export import Dim
 NEWEST_EXPORTED, NEWEST_TRACED = 24, 20  # opsets of PyTorch 2.13's two exporters
 _PLACE = re.compile(r'raised this error:\s+File "([^"]+)", line (\d+)')
 _CONSTANT = "results are registered as constants"  # numbers in the source; those of a tensor have another warning
+_FOR_LOADING = ("inputs", "source", "class", "arguments", "key", "skeleton", "classes", "config")  # of a description
 _PYTORCH = str(Path(torch.__file__).parent)
 
 
@@ -34,6 +36,8 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     logging.disable(logging.WARNING)
     converter_fixes.small_constants()
     opset = options["opset"]
+    if options.get("unobserved") and "source" not in options["stated"]:
+        harness.caveats.append(f"The training was observed, but {options['unobserved']}")
     converted, signature = (_of_folder if (folder / file).is_dir() else _of_file)(folder, file, options)
     if [one.version for one in converted.opset_import if one.domain == ""] != [opset]:
         raise harness.Unsupported(
@@ -42,12 +46,13 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     graph.check_operators(converted, "torch.onnx")
     dtype = graph.float_type(signature["inputs"], options["dtype"])
     signature |= {"translator": "torch", "dtype": dtype, "dtype_reason": "the model's own"}
+    signature["native"] = {key: value for key, value in options["stated"].items() if key in _FOR_LOADING}
     return converted.SerializeToString(deterministic=True), signature
 
 
 def _of_folder(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, dict[str, Any]]:
     try:
-        exported, signature = pretrained_export.export(folder / file, options["processor"], options["opset"])
+        exported, signature = pretrained_export.export(folder / file, options)
     except torch.onnx.errors.OnnxExporterError as error:
         raise harness.Unsupported(_reason(error)) from error
     return _without_weights(exported, options["out"]), signature
@@ -70,7 +75,6 @@ def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.Mod
         **graph.interface(converted, loaded.inputs, loaded.outputs, "forward", options["stated"]),
         "sizes": loaded.sizes,
         "limits": loaded.limits,
-        "native": {key: options["stated"].get(key) for key in ("inputs", "source", "class", "arguments")},
     }
     processing.of_exported(signature, converted, options["processor"], lambda arrays: loaded.call([*arrays.values()]))
     return converted, signature
@@ -207,4 +211,4 @@ def _free(shape: list[Any], mark: Any) -> dict[int, Any]:
 
 
 if __name__ == "__main__":
-    harness.translate(convert)
+    harness.translate(scaling.converter(convert))

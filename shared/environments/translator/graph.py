@@ -127,12 +127,14 @@ def _roles(model: ModelProto) -> list[str]:
     return found
 
 
-def _classes(model: ModelProto, found: list[str], stated: Any) -> list[Any]:
-    """The classes in the model's description, if exactly one output has a score for each of them."""
-    scores = [value for value, role in zip(model.graph.output, found, strict=True) if role == "scores"]
-    if len(scores) != 1 or not isinstance(stated, list):
+def classes(model: ModelProto, stated: Any) -> list[Any]:
+    """The classes in the model's description, if its only softmax, or else its only output, has a score for each."""
+    outputs = list(model.graph.output)
+    scores = [value for value, role in zip(outputs, _roles(model), strict=True) if role == "scores"] or outputs
+    if len(scores) != 1 or not isinstance(stated, list) or len(stated) < 2:
         return []
-    return stated if scores[0].type.tensor_type.shape.dim[-1].dim_value == len(stated) else []
+    sizes = [one.dim_value for one in scores[0].type.tensor_type.shape.dim]
+    return stated if sizes[1:][-1:] in ([len(stated)], [0]) else []  # 0: the exporter doesn't know the size
 
 
 def float_type(inputs: list[dict[str, Any]], requested: str | None) -> str:
@@ -153,7 +155,7 @@ def interface(
     return {
         "inputs": _hinted(inputs, model, stated.get("inputs", [])),
         "outputs": [{"name": name, "role": role, "method": method} for name, role in zip(outputs, found, strict=True)],
-        "classes": _classes(model, found, stated.get("classes")),
+        "classes": classes(model, stated.get("classes")),
     }
 
 

@@ -20,6 +20,7 @@ import numpy as np
 Arrays = dict[str, np.ndarray]
 Answer = Callable[[Arrays], dict[str, Any]]  # inputs of a batch → outputs
 Ready = Callable[[dict[str, Any]], Answer]  # signature → answer
+Convert = Callable[[Path, str, dict[str, Any]], tuple[bytes, dict[str, Any]]]  # see `translate`
 Load = Callable[[Path, str], Ready]  # folder, file → ready
 
 # Beside the arrays of a batch: the cells of its rows in their file, if the signature has `reads_cells`. Beside
@@ -37,12 +38,13 @@ class Unsupported(Exception):
 atexit.register(gc.freeze)  # with a framework loaded, the last garbage collection would take half a second
 
 
-def translate(convert: Callable[[Path, str, dict[str, Any]], tuple[bytes, dict[str, Any]]]) -> None:
+def translate(convert: Convert) -> None:
     """`translate.py --model FOLDER --file NAME --options FILE --out FOLDER`: writes candidate.onnx and signature.json.
 
     `convert(folder, file, options)` returns the ONNX file's bytes and the signature. The options have `opset`, `dtype`
     (or null), `stated`: the model's own description, as in signature.json; `processor`: the folder of its tokenizer or
-    preprocessor, or None; and `out`: the folder for external data (weights.py).
+    preprocessor, or None; `unobserved`: why the observer could not describe the model, if it tried; and `out`: the
+    folder for external data (weights.py).
     """
     args = _arguments("model", "file", "options", "out")
     out = Path(args.out)

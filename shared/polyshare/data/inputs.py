@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data import encoding, layout, text_inputs
+from polyshare.data import encoding, image_steps, layout, text_inputs
 from polyshare.data.conversion import Conversion, Input, Values, only, width
 from polyshare.data.files import charsets, formats, parts, records
 from polyshare.data.files.header import Expected
@@ -46,6 +46,7 @@ class Reader:
     texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
     targets: Sequence[str] = ()  # instead of `target`, if the model has several
     needs_values: bool = False  # whether the model refuses a row of only missing values
+    image: Sequence[image_steps.Step] = ()
 
     @classmethod
     def of(
@@ -64,7 +65,8 @@ class Reader:
         reader = cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
         unfilled = [each for each in features if encoding.kind_of(each) == "numbers" and "missing" not in each]
         needs_values = bool(signature.get("refuses_nan") and (unfilled or not features))
-        return replace(reader, targets=signature.get("targets") or (), needs_values=needs_values)
+        targets = signature.get("targets") or ()
+        return replace(reader, targets=targets, needs_values=needs_values, image=signature.get("image") or ())
 
     @cached_property
     def conversion(self) -> Conversion:
@@ -176,6 +178,9 @@ class Reader:
         one = only(self.inputs, source.name)
         if not takes_images(self.inputs):
             raise Unreadable(f"{source.name} is an image, but the model takes rows of {one['shape'][1:]}")
+        if self.image:
+            sizes = [size if isinstance(size, int) else None for size in one["shape"][1:]]
+            return {one["name"]: image_steps.read(source, self.image, sizes)[np.newaxis]}
         shape = [size if isinstance(size, int) else _FREE_SIZE for size in one["shape"][1:]]
         channels_first = shape[0] in _CHANNELS
         if channels_first:

@@ -37,6 +37,7 @@ class Options:
     group: str | None = None
     split: str | None = None
     image_size: int = 64
+    prepared: bool = False  # whether values that look raw are prepared ones
     trained_decimal: str | None = None  # of the training data, for files that show none
     originals: bool = False  # whether tables also keep the values of Parquet and JSON in their own types
 
@@ -97,6 +98,7 @@ def _separator(text: str) -> str:
 
 
 _LIST = _list, 'a list, such as a,b or ["a", "b"]'
+_FLAG = _choice({"true": True, "false": False}), "true or false"
 PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
     "target": (str, "a column"),
     "files": _LIST,
@@ -104,7 +106,8 @@ PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
     "charset": (_charset, "a character set, such as cp1252"),
     "separator": (_separator, "comma, semicolon, tab, space or one ASCII character"),
     "skip": (_between(0, 1_000_000), "a number of lines"),
-    "header": (_choice({"true": True, "false": False}), "true or false"),
+    "header": _FLAG,
+    "prepared": _FLAG,
     "decimal": (_choice({"point": ".", ".": ".", "comma": ",", ",": ","}), "point or comma"),
     "dates": _one_of("dmy", "mdy", "ymd"),
     "missing": _LIST,

@@ -1,7 +1,7 @@
 """The rules of a model: how data become its inputs, and what its answers stand for.
 
 `Certificate.rules()` returns them as plain JSON values, because jobs have no reader of certificates. The structs in
-polyshare.translation.certificate explain the fields of `reading`, `series` and `processing`.
+polyshare.translation.certificate explain the fields of `reading`, `series`, `processing` and `preprocessing`.
 """
 
 from __future__ import annotations
@@ -46,6 +46,24 @@ class ProcessingRules(TypedDict):
     timm: NotRequired[dict[str, Any]]
 
 
+class ObservedColumn(TypedDict, total=False):
+    name: str
+    bounds: list[float]
+    raw: list[float]
+    filled: bool
+
+
+class PreprocessingRules(TypedDict):
+    """Whether the model takes raw data."""
+
+    takes: Literal["raw", "prepared", "unknown"]
+    reason: str
+    columns: NotRequired[list[ObservedColumn]]
+    apart: NotRequired[bool]
+    refuses_images: NotRequired[bool]
+    warnings: NotRequired[list[str]]
+
+
 class Rules(TypedDict, total=False):
     """A certificate states all fields. A model without a certificate has none."""
 
@@ -62,4 +80,6 @@ class Rules(TypedDict, total=False):
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
     processing: ProcessingRules | None
+    preprocessing: PreprocessingRules | None
+    image: list[dict[str, Any]]  # the steps of polyshare.data.image_steps
     reduced: Literal["float16", "int8"] | None

@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.data import layout
 from polyshare.data.conventions import Conventions
 from polyshare.data.conversion import Conversion, Values
 from polyshare.data.files.sources import Source
@@ -20,6 +21,7 @@ from polyshare.data.rules import Rules
 from polyshare.data.table import Table
 from polyshare.inference.answers import Batch, joined
 from polyshare.inference.files import Given
+from polyshare.inference.received import Received
 from polyshare.inference.session import RunFailed, Session
 from polyshare.inference.tensors import Tensor, describe, first_misfit, fitted
 
@@ -49,6 +51,7 @@ class Network:
         is_int8 = rules.get("reduced") == "int8" and self._can_split
         self._runs_single_rows = is_int8 or all(one.shape[:1] == (1,) for one in tensors)
         self._conversion = functools.lru_cache(_CONVERSIONS)(self._new_conversion)
+        self._received = Received(rules, session.inputs)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
         ranges, categories = self._rules.get("ranges") or {}, self._rules.get("categories") or {}
@@ -66,15 +69,16 @@ class Network:
     def of_rows(self, rows: Rows, conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
         if isinstance(rows, Table):
             rows = replace(rows, conventions=rows.conventions or Conventions())
-        for number, values in enumerate(conversion.batches(rows, report, BATCH_CELLS if self._can_split else None)):
+        batches = conversion.batches(rows, report, BATCH_CELLS if self._can_split else None)
+        for number, values in enumerate(self._received.explaining(batches)):
             if number:
                 self._note_batches(report)
-            yield self.answer([(rows.file, values)])
+            yield self.answer([(rows.file, values)], conversion, report)
 
     def of_arrays(
         self, file: str, arrays: dict[str, np.ndarray], conversion: Conversion, report: ReadingReport
     ) -> Batch:
-        return self.answer([(file, self._checked(file, Values(arrays), conversion, report))])
+        return self.answer([(file, self._checked(file, Values(arrays), conversion, report))], conversion, report)
 
     def of_files(self, given: Sequence[Given], reader: Reader) -> Iterator[Batch]:
         for one in given:
@@ -89,7 +93,7 @@ class Network:
         else:
             yield self._side_by_side(files, readers)
 
-    def answer(self, parts: Sequence[Part]) -> Batch:
+    def answer(self, parts: Sequence[Part], conversion: Conversion, report: ReadingReport) -> Batch:
         """Run the model on values that make up its inputs together."""
         feed: dict[str, np.ndarray] = {}
         for _, values in parts:
@@ -100,6 +104,7 @@ class Network:
         if len(feed) < len(self.inputs):
             missing = [name for name in self.inputs if name not in feed]
             raise Refused(f"nothing is given for input {', '.join(missing)}: {describe(self.inputs.values())}")
+        self._received.check(parts[0][0] if parts else "", feed, report, is_prepared=conversion.options.prepared)
         if self._rules.get("refuses_nan") and (row := first_nan(feed.values())) is not None:
             raise Refused(f"{_gap(parts, feed, row)} has no value, and this model needs one")
         begun = time.perf_counter()
@@ -135,6 +140,8 @@ class Network:
         ((name, array),) = values.arrays.items()
         if self._takes_scaled_pixels(name, conversion) and array.dtype == np.uint8 and np.any(array > 1):
             raise Refused(f"{file} has bytes, but the model takes pixels of at most 1: scale them, or pass images")
+        if not conversion.options.prepared:
+            self._received.check_pixels(file, array)
         if not conversion.encoding or array.dtype.kind not in "fiub":
             return values
         x = array if array.ndim == 2 else self._fitted(values, name)
@@ -166,22 +173,25 @@ class Network:
         size = 1 if any(one.shape[:1] == (1,) for one in self.inputs.values()) else _FILES
         samples: list[Part] = []
         for source in files:
+            is_image = source.suffix in layout.IMAGES
+            if is_image and not reader.options.prepared:
+                self._received.check_image(source.name)
             values = reader.arrays(source)
-            if values is not None:
+            if values is not None and not is_image:
                 values = self._checked(source.name, values, reader.conversion, reader.report)
             if values is not None and self._is_sample(values):
                 samples.append((source.name, values))
                 if len(samples) == size:
-                    yield from self._of_samples(samples, has_names=len(files) > 1)
+                    yield from self._of_samples(samples, reader, has_names=len(files) > 1)
                 continue
-            yield from self._of_samples(samples, has_names=len(files) > 1)
+            yield from self._of_samples(samples, reader, has_names=len(files) > 1)
             for batch in self._of_file(source, values, reader):
                 yield replace(batch, file=source.name) if len(files) > 1 else batch
-        yield from self._of_samples(samples, has_names=len(files) > 1)
+        yield from self._of_samples(samples, reader, has_names=len(files) > 1)
 
     def _of_file(self, source: Source, values: Values | None, reader: Reader) -> Iterator[Batch]:
         if values is not None:
-            yield self.answer([(source.name, values)])
+            yield self.answer([(source.name, values)], reader.conversion, reader.report)
             return
         tables = reader.tables(source) if self._can_split else [reader.table(source)]
         for number, table in enumerate(tables):
@@ -193,17 +203,17 @@ class Network:
         """Whether the arrays have one row."""
         return _common_length({name: self._fitted(values, name) for name in values.arrays}) == 1
 
-    def _of_samples(self, samples: list[Part], *, has_names: bool) -> Iterator[Batch]:
+    def _of_samples(self, samples: list[Part], reader: Reader, *, has_names: bool) -> Iterator[Batch]:
         """Answer files of one row each, if there are any, and empty their list."""
         if samples:
-            batch = self.answer([self._stacked(samples)])
+            batch = self.answer([self._stacked(samples)], reader.conversion, reader.report)
             yield replace(batch, files=[name for name, _ in samples]) if has_names else batch
             samples.clear()
 
     def _side_by_side(self, files: Sequence[Sequence[Source]], readers: Sequence[Reader]) -> Batch:
         """Answer files that have different inputs."""
         parts = [[(one.name, reader.read(one)) for one in own] for own, reader in zip(files, readers, strict=True)]
-        batch = self.answer([self._stacked(own) for own in parts])
+        batch = self.answer([self._stacked(own) for own in parts], readers[0].conversion, readers[0].report)
         if not parts or len(parts[0]) == 1:
             return batch
         return replace(batch, files=[name for name, values in parts[0] for _ in range(self._length(values))])

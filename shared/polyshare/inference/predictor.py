@@ -12,7 +12,7 @@ from typing import Any, Self
 
 import numpy as np
 
-from polyshare.data import encoding, layout
+from polyshare.data import encoding, layout, preprocessing
 from polyshare.data.conversion import Conversion
 from polyshare.data.files import charsets, formats, records
 from polyshare.data.files.sources import Source, naming
@@ -47,6 +47,7 @@ class Predictor:
     outputs: tuple[Tensor, ...]  # with those that the predictor adds, such as `label`
     columns: dict[str, str]  # the raw columns that it takes: "numbers", "dates", "categories" or "texts"
     takes: str  # "rows", "tensors", "texts", "images" or "sounds"
+    preprocessing: str  # "raw", "prepared" or "unknown": see the certificate
     has_preprocessor: bool  # as pretrained models have
     classes: list[Any]
     targets: list[str]  # the names of its answers, if it predicts several targets
@@ -153,7 +154,9 @@ class Predictor:
         processing = rules.get("processing")
         self._pretrained = Pretrained(session, rules, processing) if processing else None
         self.has_preprocessor = self._pretrained is not None
-        self._constant_notices = []
+        checked = rules.get("preprocessing")
+        self.preprocessing = checked["takes"] if checked else "unknown"
+        self._constant_notices = preprocessing.notices(rules)
         if dtype := rules.get("reduced"):
             self._constant_notices.append(
                 f"notice: this is a smaller model in {dtype}; its certificate states the loss"

@@ -156,6 +156,51 @@ class Processing(msgspec.Struct, frozen=True, omit_defaults=True):
     timm: dict[str, Any] = {}  # its data configuration
 
 
+_Side = Annotated[int, msgspec.Meta(ge=1, le=8192)]  # pixels
+_Border = Annotated[int, msgspec.Meta(ge=0, le=1024)]
+_Positive = Annotated[float, msgspec.Meta(gt=0)]
+_Sentence = Annotated[str, msgspec.Meta(max_length=1000)]
+
+
+class ImageStep(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """One step from an image's bytes to a network's input (polyshare.data.image_steps)."""
+
+    resize: Annotated[list[_Side], msgspec.Meta(max_length=2)] = []  # height and width, or the shorter side
+    # Of `resize`: a filter of Pillow, or `linear`, which is bilinear without antialiasing.
+    filter: Literal["bilinear", "bicubic", "nearest", "lanczos", "box", "hamming", "linear"] = "bilinear"
+    crop: tuple[_Side, _Side] | None = None  # the height and width of the centre
+    pad: tuple[_Border, _Border, _Border, _Border] | None = None  # black: left, top, right and bottom
+    grey: Literal[1, 3] | None = None  # the number of channels
+    divide: _Positive | None = None
+    mean: list[float] = []  # for each channel, or one for all
+    std: list[_Positive] = []
+
+    def __post_init__(self) -> None:
+        kinds = [kind for kind in (self.resize, self.crop, self.pad, self.grey, self.divide, self.mean) if kind]
+        if len(kinds) != 1 or bool(self.mean) != bool(self.std):
+            raise ValueError("a step has exactly one of resize, crop, pad, grey, divide, or mean with std")
+
+
+class ObservedColumn(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A value of the model's inputs in its training. Bounds are rounded, and without the extremes."""
+
+    name: str = ""
+    bounds: _Pair | None = None
+    raw: _Pair | None = None  # the bounds of the registered values, if the model received other ones
+    filled: bool = False  # the registered column has missing values, but the model received none
+
+
+class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Whether the translation takes raw data, or values that the training program had prepared."""
+
+    takes: Literal["raw", "prepared", "unknown"]
+    reason: _Sentence
+    columns: list[ObservedColumn] = []  # one for each value of a row, or one for all values of the first input
+    apart: bool = False  # the model's rows hardly ever lay within the raw bounds
+    refuses_images: bool = False  # image files would not become the pixels that the model received
+    warnings: list[_Sentence] = []  # for every prediction
+
+
 class Reduction(msgspec.Struct, frozen=True):
     """What a model in float16 or int8 gains and loses. Times are for one row on one thread of the gate's CPU."""
 
@@ -217,6 +262,7 @@ class Inputs(msgspec.Struct, frozen=True):
     texts: dict[str, list[TextRule]] = {}  # for each column of the inputs that take categories as texts
     targets: list[str] = []  # instead of `target`, if there are several: in the order of the model's answers
     series: Series | None = None
+    image: list[ImageStep] = []  # how an image file becomes the only input; empty: it is only scaled
 
 
 class Certificate(msgspec.Struct, frozen=True):
@@ -239,6 +285,7 @@ class Certificate(msgspec.Struct, frozen=True):
     classes: list[str | int | float] = []  # in the order of the model's scores
     processing: Processing | None = None
     reduction: Reduction | None = None
+    preprocessing: Preprocessing | None = None  # earlier releases did not state it
 
     def rules(self) -> Rules:
         """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
@@ -259,6 +306,8 @@ class Certificate(msgspec.Struct, frozen=True):
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
             "classes": self._typed_classes(),
             "processing": msgspec.to_builtins(self.processing),
+            "preprocessing": msgspec.to_builtins(self.preprocessing),
+            "image": msgspec.to_builtins(self.inputs.image),
             "reduced": self.reduction.dtype if self.reduction else None,
         }
 

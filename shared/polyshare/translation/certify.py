@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import platform
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,7 +12,8 @@ import msgspec
 
 from polyshare.disk.hashing import hash_file
 from polyshare.domain import decoding
-from polyshare.translation import agreement, certificate, translators
+from polyshare.errors import printable
+from polyshare.translation import agreement, certificate, preprocessing, translators
 from polyshare.translation.options import ConversionOptions
 
 _HINTS = ("range", "between", "categories", "columns", "text")  # of an input, for generating rows
@@ -42,12 +44,23 @@ class Converted(msgspec.Struct, frozen=True):
     reads_cells: bool = False  # whether predict.py can read registered rows from their cells, as the model's user does
     caveats: list[str] = []  # likely causes of a failure
     processing: certificate.Processing | None = None
+    unused: list[str] = []  # fitted transformers in the loaded files that the translation leaves out
 
-    def encoding(self, described: translators.Signature) -> list[certificate.Feature]:
+    def encoding(self, native: translators.NativeModel) -> list[certificate.Feature]:
         """The stated encoding, else one that finds the numbers of the only input by their names."""
-        shapes = [one.get("shape", [])[1:] if one.get("dtype") != "string" else [] for one in self.inputs]
-        named = self.features if shapes == [[len(self.features)]] else []
-        return described.encoding or [certificate.Feature(name) for name in named]
+        names = self.features or native.signature.column_names
+        if native.signature.encoding or len(names) != self._width():
+            return native.signature.encoding
+        observed = native.observed.preprocessing.columns if native.observed else []
+        bounds = [column.bounds for column in observed] if len(observed) == len(names) else [None] * len(names)
+        return [certificate.Feature(name, bounds=own) for name, own in zip(names, bounds, strict=True)]
+
+    def _width(self) -> int | None:
+        """The numbers in a row, if the model has one input of numbers with a fixed size."""
+        if len(self.inputs) != 1 or self.inputs[0].get("dtype") == "string":
+            return None
+        sizes = self.inputs[0].get("shape", [])[1:]
+        return math.prod(sizes) if sizes and all(isinstance(size, int) for size in sizes) else None
 
 
 class Facts(msgspec.Struct, frozen=True):
@@ -115,6 +128,7 @@ def certificate_of(
         classes=converted.classes,
         processing=converted.processing,
         reduction=reduction,
+        preprocessing=preprocessing.decide(results.native, converted.unused, options),
     )
 
 
@@ -178,7 +192,7 @@ def _inputs(
         native_refusals=measured.native_refusals,
         onnx_failures=measured.onnx_failures,
         sizes=converted.sizes,
-        encoding=converted.encoding(described),
+        encoding=converted.encoding(results.native),
         target=described.only_target,
         rows=options.rows,
         searched=results.searched,
@@ -189,6 +203,7 @@ def _inputs(
         texts=converted.texts,
         targets=described.targets,
         series=described.series,
+        image=described.image,
     )
 
 
@@ -220,8 +235,8 @@ def _file(path: Path, folder: Path) -> certificate.File:
     return certificate.File(str(path.relative_to(folder)), digest.size, str(digest))
 
 
-def metadata_of(document: certificate.Certificate) -> dict[str, str | int | float]:
-    """The fields of the translation's metadata."""
+def metadata_of(document: certificate.Certificate, choice: str = "") -> dict[str, str | int | float]:
+    """The fields of the translation's metadata. `choice` says why the model's file was taken."""
     judged = [m for o in document.outputs for origin, m in o.by_origin.items() if origin in o.judged]
     fields: dict[str, str | int | float] = {
         "format": "onnx",
@@ -238,6 +253,9 @@ def metadata_of(document: certificate.Certificate) -> dict[str, str | int | floa
         "max_absolute_difference": max((m.max_absolute for m in judged), default=0.0),
         "test_data": "registered" if document.inputs.test_rows else "generated inputs only",
     }
+    if checked := document.preprocessing:
+        fields["preprocessing"] = checked.takes
+        fields["notes"] = printable("; ".join(filter(None, [checked.reason, *checked.warnings, choice])))[:2000]
     if document.processing:
         fields["task"] = document.processing.task
     if document.reduction:

@@ -1,20 +1,24 @@
 """Finds the model among hostile files in a child process with limits on CPU time and memory.
 
-`python -m polyshare.translation.isolated_find FOLDER FILE` is that process.
+`python -m polyshare.translation.isolated_find FOLDER FILE` is that process. Its input is a signature, or null.
 """
 
 from __future__ import annotations
 
+import json
 import resource
 import subprocess
 import sys
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, Unavailable
 from polyshare.translation import translators
+from polyshare.translation.observed import ObservedModel
 
 _CPU_SECONDS = 20
 _MEMORY = 1024**3  # address space in bytes
@@ -28,14 +32,18 @@ class _Found(msgspec.Struct):
     translator: str = ""
     file: str = ""
     signature: translators.Signature = translators.Signature()
+    observed: ObservedModel | None = None
+    unused: list[str] = []
+    choice: str = ""
     refused: str = ""
 
 
-def find(folder: Path, file: str | None = None) -> translators.NativeModel:
+def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> translators.NativeModel:
     """Like translators.find, but raises Invalid also if the search exceeds its limits."""
     command = [sys.executable, "-P", "-m", "polyshare.translation.isolated_find", str(folder), file or ""]
+    given = msgspec.json.encode(described)
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT, check=False)
+        done = subprocess.run(command, input=given, capture_output=True, timeout=_TIMEOUT, check=False)
     except subprocess.TimeoutExpired as error:
         raise Unavailable(f"looking for the model in {folder} took over {_TIMEOUT} s: is the disk slow?") from error
     if done.returncode:
@@ -46,7 +54,7 @@ def find(folder: Path, file: str | None = None) -> translators.NativeModel:
     if found.refused:
         raise Invalid(found.refused)
     translator = next(one for one in translators.TRANSLATORS if one.name == found.translator)
-    return translators.NativeModel(translator, found.file, found.signature)
+    return translators.NativeModel(translator, found.file, found.signature, found.observed, found.unused, found.choice)
 
 
 def main() -> None:
@@ -57,8 +65,10 @@ def main() -> None:
         resource.setrlimit(kind, (limit, limit))
     sys.setrecursionlimit(_MAX_RECURSION)
     try:
-        native = translators.find(Path(sys.argv[1]), sys.argv[2])
-        found = _Found(native.translator.name, native.file, native.signature)
+        native = translators.find(Path(sys.argv[1]), sys.argv[2], json.load(sys.stdin.buffer))
+        found = _Found(
+            native.translator.name, native.file, native.signature, native.observed, native.unused, native.choice
+        )
     except Invalid as error:
         found = _Found(refused=error.message)
     sys.stdout.buffer.write(msgspec.json.encode(found))

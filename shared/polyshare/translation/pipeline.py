@@ -7,7 +7,7 @@ between them, and judges the measures.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -19,11 +19,19 @@ from polyshare.disk.hashing import hash_file
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
-from polyshare.translation import agreement, certificate, certify, isolated_find, translators, untrusted_files
+from polyshare.translation import (
+    agreement,
+    certificate,
+    certify,
+    isolated_find,
+    preprocessing,
+    translators,
+    untrusted_files,
+)
 from polyshare.translation.dialogue import Dialogue
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.recognition import content, pretrained
-from polyshare.translation.runs import DATA, MAX_JSON, Execute, LimitExceeded, Runs, TranslationFailed
+from polyshare.translation.runs import BASES, DATA, MAX_JSON, Execute, LimitExceeded, Runs, TranslationFailed
 
 __all__ = ["Translated", "TranslationFailed", "translate"]
 
@@ -45,6 +53,8 @@ def translate(
     work: Path,
     model: Path,
     data: Path | None = None,
+    code: Path | None = None,
+    bases: Mapping[str, Path] = {},
     options: ConversionOptions | None = None,
     prepare: Callable[[str], Prepared],
     limits: Limits | None = None,
@@ -54,15 +64,19 @@ def translate(
     """Translate the model in folder `model` and certify the translation; `work` is an empty folder.
 
     `data` is a folder with rows like those that the model is used on: registered test data, else training data.
+    `code` is the source of the model's training, and `bases` are the inputs of that training that an adapter needs.
 
     `execute` runs a command in a sandbox, from several threads at once if `concurrent`; `prepare` prepares an
     environment; `find` finds the model and its translator. The sandbox reads our files as another user, so
     the umask must be 022. Raises TranslationFailed, or Invalid if there is no model that can be translated.
     """
     options = options or ConversionOptions()
-    native = find(model, options.file) if options.file else find(model)
+    native = find(model, options.file, options.signature)
+    if not options.example and not preprocessing.takes_registered_rows(native):
+        data = None
     environments = prepare(native.translator.environment), prepare(translators.GATE)
-    runs = Runs(execute, work, model, data, native, *environments, limits or Limits(), concurrent, work / "processor")
+    limits = limits or Limits()
+    runs = Runs(execute, work, model, data, native, *environments, limits, concurrent, work / "processor", code, bases)
     _copy_processor(runs)
     with ExitStack() as stack:
         answers = stack.enter_context(runs.answers("native"))
@@ -102,18 +116,29 @@ def translate(
         files += runs.processor.iterdir()
     for file in files:
         file.rename(result / file.name)
-    return Translated(result / "model.onnx", path, certify.metadata_of(document))
+    return Translated(result / "model.onnx", path, certify.metadata_of(document, native.choice))
 
 
 def _copy_processor(runs: Runs) -> None:
     """Give the gate the model's tokenizer or preprocessor, without the model."""
     runs.processor.mkdir()
-    folder = pretrained.processor_folder(runs.model, runs.native.file)
+    folder, _ = _processor(runs)
     if folder is None:
         return
     for path in folder.iterdir():
         if pretrained.PROCESSOR.fullmatch(path.name) and content.is_file(path):
             shutil.copyfile(path, runs.processor / path.name)
+
+
+def _processor(runs: Runs) -> tuple[Path | None, str | None]:
+    """The folder of the model's tokenizer or preprocessor, and its path for the converter."""
+    folder = pretrained.processor_folder(runs.model, runs.native.file)
+    if folder is None:
+        return None, None
+    if base := pretrained.base_with_processor(folder, runs.bases):
+        channel, inner = base
+        return runs.bases[channel] / inner, f"{BASES}/{channel}/{inner}"
+    return folder, str(folder.relative_to(runs.model))
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,19 +183,32 @@ def _gated(runs: Runs, options: ConversionOptions, stack: ExitStack) -> _Gated:
 
 
 def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt: str) -> tuple[Path, certify.Converted]:
-    processor = pretrained.processor_folder(runs.model, runs.native.file)
     document = {
         "opset": options.opset or runs.native.translator.opset,
         "dtype": dtype,
         "stated": runs.native.signature.stated,
-        "processor": processor and str(processor.relative_to(runs.model)),
+        "processor": _processor(runs)[1],
+        "unobserved": runs.native.observed and runs.native.observed.problem,
     }
     candidate, converted = runs.convert(f"convert-{attempt}", runs.write(f"options-{attempt}.json", document))
+    return candidate, _described(converted, runs)
+
+
+def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
+    """A converter's signature, with the parts of the model's description that are the same for all frameworks."""
+    described = runs.native.signature
     if converted.processing:
         files = sorted(path.name for path in runs.processor.iterdir())
-        processing = msgspec.structs.replace(converted.processing, files=files)
-        converted = msgspec.structs.replace(converted, processing=processing)
-    return candidate, converted
+        length = min(converted.processing.max_length, described.max_length or converted.processing.max_length)
+        processing = msgspec.structs.replace(converted.processing, files=files, max_length=length)
+        return msgspec.structs.replace(converted, processing=processing)
+    texts = converted.texts
+    if [one.get("dtype") for one in converted.inputs] == ["string"] and described.column_names and not texts:
+        name = converted.inputs[0]["name"]
+        if described.column_names != [name]:
+            texts = {name: [certificate.TextRule(column) for column in described.column_names]}
+    inputs = preprocessing.with_ranges(converted.inputs, runs.native)
+    return msgspec.structs.replace(converted, inputs=inputs, texts=texts)
 
 
 def _pass(
@@ -189,7 +227,8 @@ def _pass(
     described = runs.native.signature
     document = {**msgspec.to_builtins(converted), "target": described.only_target, "reading": described.reading}
     document["targets"] = described.targets
-    document["encoding"] = converted.encoding(described)
+    document["encoding"] = converted.encoding(runs.native)
+    document["image"] = described.image
     if described.encoding or described.reading:  # our own reader made the training data
         document["reads_cells"] = False
     signature = runs.write(f"signature-{attempt}.json", document)

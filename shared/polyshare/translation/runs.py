@@ -21,6 +21,8 @@ DATA = "model.onnx.data"  # the external data of a larger model
 MAX_ARRAYS = 4 * 1024**3
 MAX_JSON = 16 * 1024 * 1024
 Arguments = Mapping[str, str | tuple[Path, str]]  # of a program: text, or a path and its name in the sandbox
+BASES = "/opt/ml/input/data"  # as in the training, where an adapter's configuration looks for its base
+CODE = "/opt/ml/code"
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
 # Pinned as in training: hash seeds and thread counts change the results.
 REPEATABLE = {
@@ -67,6 +69,8 @@ class Runs:
     limits: Limits
     concurrent: bool
     processor: Path  # a folder with the files of the model's tokenizer or preprocessor
+    code: Path | None  # the source of the model's training
+    bases: Mapping[str, Path]  # inputs of that training, by channel
 
     def convert(self, name: str, options: Path) -> tuple[Path, certify.Converted]:
         """The converted model and its signature; `name` is that of a new folder."""
@@ -137,6 +141,9 @@ class Runs:
         # No argument names it: a job that was queued before an upgrade has the gate of its own release.
         if environment is self.gate_environment and any(self.processor.iterdir()):
             mounts.append(Mount(self.processor, f"{_IN}/processor"))
+        if environment is self.framework:
+            mounts += [Mount(folder, f"{BASES}/{channel}") for channel, folder in self.bases.items()]
+            mounts += [Mount(self.code, CODE)] if self.code else []
         for name, value in arguments.items():
             if isinstance(value, tuple):
                 mounts.append(Mount(value[0], f"{_IN}/{value[1]}"))

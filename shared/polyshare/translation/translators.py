@@ -26,10 +26,10 @@ values. Each output has a name, a role (`label`, `scores` or `values`), and the 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 
@@ -38,8 +38,9 @@ from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.translation import mlmodel
-from polyshare.translation.certificate import Feature, Reading, Series
+from polyshare.translation import mlmodel, observed
+from polyshare.translation.certificate import Feature, ImageStep, Reading, Series
+from polyshare.translation.observed import ObservedModel
 from polyshare.translation.recognition import boosting, content, jax, onnx, pretrained, sklearn, tensorflow, torch
 
 GATE = "uv:gate"  # the environment of the gate
@@ -66,12 +67,21 @@ class Signature(msgspec.Struct, frozen=True):
     encoding: list[Feature] = []  # of the table that the model was trained on
     reading: Reading | None = None
     inputs: list[StatedInput] = []
+    image: list[ImageStep] = []
+    max_length: Annotated[int, msgspec.Meta(ge=1)] | None = None  # in tokens, if the training has cut its texts
     stated: dict[str, Any] = {}  # the whole document, for the translator
     source: str = "signature.json"  # or MLmodel
 
     def __post_init__(self) -> None:
         if len(set(self.targets)) < len(self.targets):
             raise ValueError("target names a column twice")
+
+    @property
+    def column_names(self) -> list[str]:
+        columns = self.stated.get("columns")
+        if not isinstance(columns, list):
+            return []
+        return [str(one.get("name") if isinstance(one, dict) else one) for one in columns]
 
     @property
     def only_target(self) -> str | int | None:
@@ -110,6 +120,9 @@ class NativeModel:
     translator: Translator
     file: str  # relative to the model's folder; "." if that is the model itself
     signature: Signature
+    observed: ObservedModel | None = None
+    unused: list[str] = field(default_factory=list)  # files of fitted transformers that the signature leaves out
+    choice: str = ""  # why this file was taken, if there are several
 
     @property
     def framework(self) -> str:
@@ -141,9 +154,12 @@ def framework_of(path: Path) -> str | None:
         return None
 
 
-def find(folder: Path, file: str | None = None) -> NativeModel:
-    """The model in `folder` and its translator; `file` chooses among several. Raises Invalid saying what to add."""
-    signature = _signature(folder)
+def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> NativeModel:
+    """The model in `folder` and its translator. Raises Invalid saying what to add.
+
+    `file` chooses among several models. `described` replaces the folder's signature.json.
+    """
+    signature = _signature(folder) if described is None else _checked(described, "the signature")
     if file:
         signature = _choosing(folder, file, signature)
     stated = _stated_translators(signature)
@@ -156,11 +172,51 @@ def find(folder: Path, file: str | None = None) -> NativeModel:
         place = place.parent
     found = _recognised(place, candidates)
     if stated and not found:
-        _refuse_other_framework(folder, place, signature)
+        if "source" not in signature.stated:  # weights alone can be of any framework
+            _refuse_other_framework(folder, place, signature)
         if len(files) == 1:
             found = [(stated[0], files[0])]  # the owner names the framework: its loader, in the sandbox, will decide
     preferred = (place, folder / DEFAULT) if signature.model else (folder / DEFAULT, place)
-    return _only_model(folder, _prefer(found, preferred), files, signature)
+    seen = observed.read(folder)
+    found, choice = _by_training(folder, _prefer(found, preferred), seen)
+    return _completed(folder, _only_model(folder, found, files, signature), seen, choice)
+
+
+def _by_training(
+    folder: Path, found: list[tuple[Translator, Path]], seen: list[ObservedModel]
+) -> tuple[list[tuple[Translator, Path]], str]:
+    """Of several models, the first that was observed; and a sentence about that choice."""
+    for model in seen:
+        if chosen := [one for one in found if one[1] == folder / model.file]:
+            others = [one for one in found if one not in chosen and not sklearn.is_transformer(one[1])]
+            reason = "the program marks it as the best" if model.best else "it is the last model that was saved"
+            choice = f"{model.file} was taken, because {reason}. Choose another with --file: {_names(folder, others)}"
+            return chosen, choice if others else ""
+    return found, ""
+
+
+def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel], choice: str) -> NativeModel:
+    """A model with its observed description, and with the transformers beside it."""
+    signature = native.signature
+    stated = signature.stated
+    if signature.source == mlmodel.NAME:  # MLflow has guessed these inputs
+        stated = {name: value for name, value in stated.items() if name != "inputs"}
+    own = next((model.below(stated) for model in seen if model.file == PurePosixPath(native.file)), None)
+    if own:
+        signature = _checked(signature.stated | own.signature, signature.source)
+    steps = signature.stated.get("steps")
+    used = [step.get("file") for step in steps if isinstance(step, dict)] if isinstance(steps, list) else []
+    used += [native.file, *(own.used if own else ())]
+    beside = (path.relative_to(folder).as_posix() for path in sorted(folder.rglob("*")))
+    unused = [name for name in beside if name not in used and sklearn.is_transformer(folder / name)]
+    return NativeModel(native.translator, native.file, signature, own, unused, choice)
+
+
+def _checked(stated: Mapping[str, Any], source: str) -> Signature:
+    try:
+        return decoding.convert({**stated, "stated": stated, "source": source}, Signature)
+    except (ValueError, RecursionError) as error:
+        raise Invalid(f"{source} can't be read: {error}") from error
 
 
 def _stated_translators(signature: Signature) -> list[Translator]:
@@ -205,10 +261,13 @@ def _only_model(
         translator, path = found[0]
         return NativeModel(translator, path.relative_to(folder).as_posix(), signature)
     if found:
-        raise Invalid(
-            f"several files could be the model ({_names(folder, found)}): "
-            'name one in signature.json as "model", or with --file'
-        )
+        advice = 'name one in signature.json as "model", or with --file'
+        if transformers := [one for one in found if sklearn.is_transformer(one[1])]:
+            advice = (
+                f"there is fitted preprocessing in {_names(folder, transformers)}, which --file would leave out. "
+                'Translate with a --signature such as {"model": "model.pkl", "steps": [{"file": "scaler.pkl"}]}'
+            )
+        raise Invalid(f"several files could be the model ({_names(folder, found)}): {advice}")
     names = few([path.relative_to(folder).as_posix() for path in files]) or "no files"
     raise Invalid(
         f"no supported model among {names}; supported: {_formats()}. "
@@ -270,7 +329,7 @@ def _recognised(folder: Path, translators: list[Translator]) -> list[tuple[Trans
         path = waiting.pop()
         matches = [(translator, path) for translator in translators if translator.recognises(path)]
         found += matches
-        if not matches and content.is_folder(path):
+        if not matches and content.is_folder(path) and path.name != observed.FOLDER:
             waiting += path.iterdir()
         elif pretrained.library(path):  # without its own weights and modules, such as 2_Dense
             own = (pretrained.WEIGHTS.pattern, r"\d+_\w+", r"(training_args|optimizer|scheduler|rng_state)\..*")

@@ -314,6 +314,8 @@ def _agreement(report: Report, document: AssetDocument) -> Check:
     if not has_real_rows:
         verdict = verdict.removesuffix(" on generated inputs") + " on generated inputs; no real row was compared"
     detail = f"{verdict}; the compared outputs differ by at most {measured.get('max_absolute_difference')}"
+    if measured.get("preprocessing") == "prepared":
+        detail += "; it takes prepared values, not raw data"
     claim = _claim(report, "agreement", _RESULT, detail if "agreement" in measured else "unknown")
     return claim if measured.get("agreement") == "agrees" and has_real_rows else _unproven(claim)
 

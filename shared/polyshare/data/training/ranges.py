@@ -37,7 +37,7 @@ def _bounded(feature: Feature, column: np.ndarray) -> Feature:
         return feature
     if not len(values) or time_column.keeps_growing(values, feature["column"]):
         return feature
-    return _widened(feature, "bounds", _bounds(_without_rare_codes(values)))
+    return _widened(feature, "bounds", rounded_bounds(_without_rare_codes(values)))
 
 
 def _widened(feature: Feature, key: str, found: Sequence[float] | None) -> Feature:
@@ -65,7 +65,7 @@ def _without_rare_codes(values: np.ndarray) -> np.ndarray:
     return values
 
 
-def _bounds(values: np.ndarray) -> list[float] | None:
+def rounded_bounds(values: np.ndarray) -> list[float] | None:
     """The bounds of a column's finite values; None if there are too few."""
     if len(values) < _MIN_VALUES:
         return None

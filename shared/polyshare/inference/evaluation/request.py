@@ -12,7 +12,7 @@ from polyshare.data.rules import Rules
 from polyshare.inference.evaluation.failure import Failure, reported_as
 
 # The reader's other parameters only concern a training.
-PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates")
+PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates", "prepared")
 PARAMETERS_OF_SCORES = ("positive", "time", "group")
 PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
 

@@ -151,14 +151,15 @@ def _files(samples: Sequence[object], suffix: str) -> Given:
 
 def _png(image: Any, name: str) -> bytes:
     require(["PIL"])
-    from PIL import Image, ImageOps
+    from PIL import ExifTags, Image
 
     file = io.BytesIO()
     with naming(name):
         if isinstance(image, np.ndarray):
             image = Image.fromarray(arrays.channels_last(image, name))
-        upright = ImageOps.exif_transpose(image)
-        if upright.mode not in ("1", "L", "LA", "P", "RGB", "RGBA", "I;16"):
-            upright = upright.convert("RGB")
-        upright.save(file, "PNG", compress_level=0)
+        exif = Image.Exif()  # the model's reader decides whether to turn the image upright
+        exif[ExifTags.Base.Orientation] = image.getexif().get(ExifTags.Base.Orientation, 1)
+        if image.mode not in ("1", "L", "LA", "P", "RGB", "RGBA", "I;16"):
+            image = image.convert("RGB")
+        image.save(file, "PNG", compress_level=0, exif=exif)
     return file.getvalue()

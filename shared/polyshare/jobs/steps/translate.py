@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from polyshare.api import CompleteJob
+from polyshare.domain.channels import BASE, CODE
 from polyshare.domain.manifest import Entry
 from polyshare.errors import Invalid
 from polyshare.jobs import contract, packages, sizing
@@ -22,7 +23,7 @@ def perform(attempt: Attempt) -> CompleteJob:
     chosen = attempt.document.translate or {}
     options = ConversionOptions.from_json({name: value for name, value in chosen.items() if value is not None})
     sizing.check_translation(attempt.document, attempt.place.capacity, attempt.limits)
-    runs = _Runs(attempt, options.file)
+    runs = _Runs(attempt, options)
     attempt.layout.make()
     channels = attempt.fetch_inputs()
     if "model" not in channels:
@@ -37,6 +38,8 @@ def perform(attempt: Attempt) -> CompleteJob:
             work=work,
             model=attempt.layout.channel("model"),
             data=_registered_data(attempt.layout),
+            code=attempt.layout.code if CODE in channels else None,
+            bases={name.removeprefix(BASE): attempt.layout.channel(name) for name in channels if name.startswith(BASE)},
             options=options,
             prepare=runs.prepare,
             limits=attempt.limits,
@@ -56,9 +59,9 @@ def perform(attempt: Attempt) -> CompleteJob:
 class _Runs:
     """Prepares and executes the runs of a translation, in the environments that its request pins."""
 
-    def __init__(self, attempt: Attempt, model_file: str | None) -> None:
+    def __init__(self, attempt: Attempt, options: ConversionOptions) -> None:
         self._attempt = attempt
-        self._model_file = model_file
+        self._options = options
         self._sandbox = attempt.sandbox("uv:")
         self._translator = attempt.record.environment
         self._wheels: dict[str, Wheel] = {}
@@ -72,7 +75,7 @@ class _Runs:
 
     def execute(self, run: Run, ended: Callable[[], bool] = never) -> Finished:
         if run.environment.reference == self._translator:  # never the gate, which judges the others
-            run = contract.with_packages(run, self._attempt.layout)
+            run = contract.with_packages(run, self._attempt.layout, last=self._options.packages_last)
         run = replace(run, cores=self._attempt.place.cores_for(TRANSLATION_RUNS))
         finished = self._attempt.execute(self._sandbox, run, ended)
         return self._attempt.with_advice(finished)
@@ -86,7 +89,8 @@ class _Runs:
         for pinned in (self._translator, self._attempt.document.gate or ""):
             if pinned.startswith(reference + "@"):
                 return pinned
-        framework = isolated_find.find(self._attempt.layout.channel("model"), self._model_file).framework
+        model = self._attempt.layout.channel("model")
+        framework = isolated_find.find(model, self._options.file, self._options.signature).framework
         raise pipeline.TranslationFailed(
             f"the files are a {framework} model, but the metadata has another framework: "
             f"register the model with framework={framework}"

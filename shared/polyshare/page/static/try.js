@@ -1,8 +1,9 @@
 // Runs an ONNX model in the browser, on a row of a table, a drawing, an image, or values that somebody types.
 import * as ort from "./onnxruntime.mjs";
+import { isEvidentlyRaw, normalised, reshaped } from "./preprocessing.js";
 
 const root = document.getElementById("trial");
-const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: codesByColumn, limits } = JSON.parse(root.dataset.trial);
+const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: codesByColumn, limits, preprocessing } = JSON.parse(root.dataset.trial);
 const status = Object.assign(document.createElement("p"), { role: "status" });
 const say = (textContent, className = "quiet") => Object.assign(status, { textContent, className });
 
@@ -212,7 +213,7 @@ const pixelsOf = async (file, height, width) => {
   context.fillStyle = "#fff";
   context.fillRect(0, 0, width, height);
   context.imageSmoothingQuality = "high";
-  context.drawImage(await createImageBitmap(file), 0, 0, width, height);
+  context.drawImage(reshaped(await createImageBitmap(file), preprocessing.image), 0, 0, width, height);
   return context.getImageData(0, 0, width, height).data;
 };
 
@@ -220,22 +221,26 @@ const fromImage = ({ height, width, channels, hasChannelsFirst }) => {
   const file = make("input", { type: "file", accept: "image/*", ariaLabel: "Image", onchange: () => run() });
   const ranges = [1, 255].map((highest) => new Option(`values from 0 to ${highest}`, highest));
   const range = make("select", { ariaLabel: "Values" }, ...ranges);
+  const hasSteps = preprocessing.image.length > 0;
+  const isGrey = channels === 1 || preprocessing.image.some((step) => step.grey);
   const values = async () => {
     if (!file.files.length) throw new Error("Choose an image.");
     const pixels = await pixelsOf(file.files[0], height, width);
     const places = height * width;
+    const steps = hasSteps ? preprocessing.image : [{ divide: 255 / range.value }];
+    if (hasSteps) notices.add("the browser reads and resizes images in its own way, so polyshare run can answer slightly differently");
     const found = new Array(places * channels);
     for (let place = 0; place < places; place++) {
       const [red, green, blue] = pixels.subarray(place * 4, place * 4 + 3);
-      const lights = channels === 1 ? [(red + green + blue) / 3] : [red, green, blue];
+      const lights = isGrey ? Array(channels).fill(0.299 * red + 0.587 * green + 0.114 * blue) : [red, green, blue];
       for (const [channel, light] of lights.entries()) {
         const position = hasChannelsFirst ? channel * places + place : place * channels + channel;
-        found[position] = light / 255 * range.value;
+        found[position] = normalised(light, channel, steps);
       }
     }
     return found;
   };
-  return { element: make("div", {}, file, " ", range), values };
+  return { element: make("div", {}, file, " ", hasSteps ? "" : range), values };
 };
 
 // A comma without a space after it can be a decimal mark, if the text has other separators.
@@ -292,6 +297,8 @@ const entryForTable = (type) => {
 };
 
 const entryForImage = (type, image) => {
+  if (preprocessing.refuses_images) throw new Error(preprocessing.refusal);
+  if (preprocessing.image.length) return roundedFor(type, fromImage(image));
   const isDrawing = image.channels === 1 && Math.max(image.height, image.width) <= LARGEST_DRAWING;
   return roundedFor(type, isDrawing ? fromDrawing(image.height, image.width, 1) : fromImage(image));
 };
@@ -355,6 +362,9 @@ const run = async () => {
       if (found.length !== wanted) throw new Error(`${name} takes ${wanted} values, not ${found.length}.`);
       feeds[name] = tensor(type, found, shape);
     }
+    const numeric = Object.entries(feeds).filter(([, { type }]) => type !== "string");
+    const entered = numeric.map(([name, { data }]) => [name, Array.from(data, Number)]);
+    if (isEvidentlyRaw(entered, preprocessing.columns)) throw new Error(preprocessing.refusal);
     const started = performance.now(), answers = await session.run(feeds);
     if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
     say([`answered in ${(performance.now() - started).toFixed(1)} ms`, ...notices].join("; "));
@@ -365,7 +375,7 @@ const run = async () => {
   }
 };
 
-root.replaceChildren(say("Loading the model …"));
+root.replaceChildren(...preprocessing.notices.map((textContent) => make("p", { role: "note", textContent })), say("Loading the model …"));
 root.onkeydown = (event) => { if (event.key === "Enter" && event.target.type === "text") run(); };
 try {
   ort.env.wasm.numThreads = 1;

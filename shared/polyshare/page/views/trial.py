@@ -11,11 +11,11 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.context import Ports
-from polyshare.data import bounds
+from polyshare.data import bounds, preprocessing
 from polyshare.data.cells.spelling import BY_MARK
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
-from polyshare.data.rules import Rules
+from polyshare.data.rules import ObservedColumn, Rules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.sizes import show_bytes
@@ -31,6 +31,17 @@ _CERTIFICATE = 16 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
+class BrowserPreprocessing:
+    """The parts of a certificate that static/preprocessing.js acts on."""
+
+    notices: Sequence[str]
+    image: Sequence[Mapping[str, object]]  # steps
+    columns: Sequence[ObservedColumn] = ()  # of a model that takes prepared values
+    refuses_images: bool = False
+    refusal: str = preprocessing.refusal("These values are raw")
+
+
+@dataclass(frozen=True, slots=True)
 class BrowserTrial:
     """`rows` are examples of the model's input, from a table that the caller can read."""
 
@@ -41,6 +52,7 @@ class BrowserTrial:
     numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
     missing: Mapping[str, Sequence[str]]  # by column, the training's further words and numbers for a missing value
     limits: Sequence[tuple[float, float] | None]  # by feature; a value beyond them is far outside its bounds
+    preprocessing: BrowserPreprocessing
 
 
 class _Stated(msgspec.Struct):
@@ -66,12 +78,21 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
         with suppress(msgspec.MsgspecError, UnicodeError, RecursionError):  # it can be any file with this name
             certificate = decode(read_file(ports, caller, document.id, "certificate.json", limit=_CERTIFICATE))
             rules, encoding = certificate.rules(), certificate.inputs.encoding
-    examples = _examples(ports, caller, document, rules)
+    examples = tables.Excerpt("") if preprocessing.is_prepared(rules) else _examples(ports, caller, document, rules)
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
     refuses_nan = rules.get("refuses_nan", False)
     encoding = encoding or examples.encoding
     limits = [_limits(feature) for feature in encoding]
-    return BrowserTrial(encoding, examples.x, classes, refuses_nan, BY_MARK, _missing(rules, encoding), limits)
+    missing = _missing(rules, encoding)
+    return BrowserTrial(encoding, examples.x, classes, refuses_nan, BY_MARK, missing, limits, _preprocessing(rules))
+
+
+def _preprocessing(rules: Rules) -> BrowserPreprocessing:
+    notices = preprocessing.notices(rules)
+    checked = rules.get("preprocessing")
+    if checked and preprocessing.is_prepared(rules):
+        return BrowserPreprocessing(notices, [], checked.get("columns", ()), checked.get("refuses_images", False))
+    return BrowserPreprocessing(notices, rules.get("image", []))
 
 
 def _limits(feature: Feature) -> tuple[float, float] | None:

@@ -8,13 +8,13 @@ import zipfile
 import zlib
 from pathlib import Path
 
-_HEAD = 256 * 1024
+HEAD = 256 * 1024
 _TAIL = 1024 * 1024
 # Errors of zipfile for a corrupt archive or a missing member.
 _BROKEN = (OSError, ValueError, KeyError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
 
 
-def head(path: Path, size: int = _HEAD) -> bytes:
+def head(path: Path, size: int = HEAD) -> bytes:
     """The first bytes of a file; empty if it is not a regular file."""
     if not is_file(path):
         return b""
@@ -71,13 +71,13 @@ def unpacked(data: bytes) -> bytes:
     """Decompress the beginning of a joblib file; uncompressed bytes are returned as they are."""
     try:
         if data[:1] == b"\x78":
-            return zlib.decompressobj().decompress(data, _HEAD)
+            return zlib.decompressobj().decompress(data, HEAD)
         if data[:2] == b"\x1f\x8b":
-            return zlib.decompressobj(wbits=31).decompress(data, _HEAD)
+            return zlib.decompressobj(wbits=31).decompress(data, HEAD)
         if data[:3] == b"BZh":
-            return bz2.BZ2Decompressor().decompress(data, _HEAD)
+            return bz2.BZ2Decompressor().decompress(data, HEAD)
         if data[:6] == b"\xfd7zXZ\x00" or data[:3] == b"\x5d\x00\x00":
-            return lzma.LZMADecompressor(memlimit=128 * 1024 * 1024).decompress(data, _HEAD)
+            return lzma.LZMADecompressor(memlimit=128 * 1024 * 1024).decompress(data, HEAD)
     except (zlib.error, OSError, lzma.LZMAError, EOFError):
         return b""
     return data

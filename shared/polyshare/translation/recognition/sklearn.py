@@ -10,6 +10,9 @@ from polyshare.pickles import versions
 from polyshare.translation.recognition import content
 
 _BOOSTERS = re.compile(rb"(xgboost|lightgbm|catboost)\.")  # a module, not a word of a vocabulary
+_PACKAGE = re.compile(rb"sklearn\.([a-z_]+)")
+_TRANSFORMERS = {b"preprocessing", b"impute", b"decomposition", b"feature_extraction", b"feature_selection"}
+_CONTAINERS = {b"compose", b"pipeline", b"utils"}
 _MAX_SCHEMA = 8 * 1024 * 1024
 _MAX_SEARCHED = 32 * 1024 * 1024
 
@@ -17,6 +20,15 @@ _MAX_SEARCHED = 32 * 1024 * 1024
 def recognises(path: Path) -> bool:
     """Whether it has estimators or pipelines, without boosted trees of another package."""
     return _modules(path) is not None and booster(path) is None
+
+
+def is_transformer(path: Path) -> bool:
+    """Whether a file names only scikit-learn's packages of transformers. A pipeline counts if all of it was read."""
+    modules = _modules(path) or b""
+    packages = set(_PACKAGE.findall(modules))
+    if not packages & _TRANSFORMERS or packages - _TRANSFORMERS - _CONTAINERS or _BOOSTERS.search(modules):
+        return False
+    return b"pipeline" not in packages or len(modules) != content.HEAD
 
 
 def booster(path: Path) -> str | None:

@@ -177,7 +177,8 @@ function claimsOf(document, checks, time, ancestors) {
   } else if (document.kind === 'translation') {
     const measured = sealedValues(document.result)
     const verdict = agreement(measured)
-    const compared = `${verdict}; the compared outputs differ by at most ${measured.max_absolute_difference}`
+    const caveat = measured.preprocessing === 'prepared' ? '; it takes prepared values, not raw data' : ''
+    const compared = `${verdict}; the compared outputs differ by at most ${measured.max_absolute_difference}${caveat}`
     const found = claim('agreement', result, 'agreement' in measured ? compared : 'unknown')
     claims.push(verdict === 'agrees' ? found : unproven(found))
   } else if (document.kind === 'evaluation') {

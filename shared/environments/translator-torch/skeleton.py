@@ -1,0 +1,101 @@
+"""Puts the registered weights into the skeleton of an observed module (polyshare.observer.watch.skeleton).
+
+A skeleton is a pickle with the user's code, so use a sandbox.
+"""
+
+from __future__ import annotations
+
+import math
+import pickle
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import IO, Any
+
+import numpy as np
+import torch
+from harness import Unsupported
+from torch.utils import _pytree as pytree
+
+from polyshare.pickles.torch_weights import State, marks_of
+
+_WAY_OUT = 'Describe the model with "source", "class" and "arguments", and translate it with --signature'
+_TOLERANCE = 5e-3  # a GPU may have given the recorded answers
+
+
+class Called(torch.nn.Module):
+    """Calls a module as its training did. `template` has its arguments, with ... for each tensor."""
+
+    def __init__(self, module: torch.nn.Module, template: Any) -> None:
+        super().__init__()
+        self.module = module
+        self.template = template
+
+    def forward(self, *values: torch.Tensor) -> list[torch.Tensor]:
+        waiting = iter(values)
+        args, kwargs = pytree.tree_map(lambda leaf: next(waiting) if leaf is ... else leaf, self.template)
+        leaves = pytree.tree_leaves(self.module(*args, **kwargs))
+        return [leaf for leaf in leaves if isinstance(leaf, torch.Tensor) and leaf.ndim]
+
+
+def build(path: Path, state: State) -> Called:
+    """Raises Unsupported."""
+    try:
+        with path.open("rb") as file:
+            if (version := pickle.load(file)) != sys.version_info[:2]:
+                raise ValueError("it was trained with Python {}.{}".format(*version))
+            content = _Unpickler(file, state).load()
+        called = Called(content["module"], content["template"])
+        if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
+            _check(called, content)
+    except Exception as error:  # the user's code can raise anything
+        raise Unsupported(f"the observed module can't be built: {type(error).__name__}: {error}. {_WAY_OUT}") from error
+    return called
+
+
+def _check(called: Called, content: dict[str, Any]) -> None:
+    """Raises ValueError unless the module answers as it did at the end of its training."""
+    inputs = []
+    for shape, dtype in content["inputs"]:
+        count = math.prod(shape)
+        numbers = torch.linspace(0.1, 1, count) if dtype.is_floating_point else torch.ones(count)
+        inputs.append(numbers.reshape(shape).to(dtype))
+    for answer, recorded in zip(called(*inputs), content["answers"], strict=True):
+        margin = _TOLERANCE * np.nan_to_num(np.abs(recorded), posinf=0).max(initial=0)
+        if not np.allclose(answer.flatten()[: len(recorded)].tolist(), recorded, atol=margin, equal_nan=True):
+            raise ValueError("it answers differently than in its training, as with random numbers or other packages")
+
+
+class _Unpickler(pickle.Unpickler):
+    def __init__(self, file: IO[bytes], state: State) -> None:
+        super().__init__(file)
+        self._state = state
+        self._weights: State = {}  # tied layers share theirs
+
+    def persistent_load(self, reference: Any) -> Any:
+        match reference:
+            case "weight", name, dtype, is_parameter:
+                if name not in self._weights:
+                    self._weights[name] = _tensor(self._state[name].to(dtype, copy=True), is_parameter)
+                return self._weights[name]
+            case "constant", data, shape, dtype, is_parameter:
+                numbers = torch.frombuffer(bytearray(data), dtype=dtype) if data else torch.empty(0, dtype=dtype)
+                return _tensor(numbers.reshape(shape), is_parameter)
+            case ("device",):
+                return torch.device("cpu")
+            case "unused", name:
+                return _unused(name)
+            case "value", value:
+                return value
+        raise pickle.UnpicklingError("it is from a later release")
+
+
+def _tensor(numbers: torch.Tensor, is_parameter: bool) -> torch.Tensor:
+    return torch.nn.Parameter(numbers, requires_grad=False) if is_parameter else numbers.detach()
+
+
+def _unused(name: str) -> Callable[..., None]:
+    def refuse(*_: object, **__: object) -> None:
+        raise Unsupported(f"the model calls {name} only for some inputs, so that was not observed. {_WAY_OUT}")
+
+    return refuse

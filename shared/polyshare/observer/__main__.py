@@ -1,0 +1,103 @@
+"""`python -m polyshare.observer NOTES`: checks a training's notes, and writes the descriptions beside its model."""
+
+from __future__ import annotations
+
+import dataclasses
+import hashlib
+import json
+import os
+import pickle
+import sys
+import warnings
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, TypeVar
+
+from polyshare.observer.notes import Model, Notes, Place, Transformer, stamp
+
+FOLDER = "polyshare-observed"  # as in polyshare.translation.observed
+Saved = TypeVar("Saved", Model, Transformer)
+
+
+def main(notes_folder: Path, model_folder: Path) -> None:
+    notes = _read(notes_folder)
+    files = _Files(model_folder)
+    models = _ranked([moved for model in notes.models for moved in files.moved(model)])
+    out = model_folder / FOLDER
+    if not models:
+        (out / "models.json").unlink(missing_ok=True)  # copied with a base model, and so about another training
+        return
+    from polyshare.observer.check.description import Describer  # late: it loads Arrow
+
+    notes.transformers = [
+        next(files.moved(transformer), dataclasses.replace(transformer, place=None))
+        for transformer in notes.transformers
+    ]
+    os.chdir(model_folder)  # the places are relative now
+    describer = Describer(notes)
+    out.mkdir(exist_ok=True)
+    entries = [_entry(model, describer.describe(model), out) for model in models]
+    (out / "models.json").write_text(json.dumps({"models": entries}, ensure_ascii=False, allow_nan=False), "utf-8")
+
+
+def _read(folder: Path) -> Notes:
+    """The notes of all processes."""
+    notes = Notes()
+    for path in sorted(folder.glob("*.notes")):
+        for name, items in vars(pickle.loads(path.read_bytes())).items():  # noqa: S301
+            getattr(notes, name).extend(items)
+    return notes
+
+
+class _Files:
+    """The model's folder."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._stamps = {path.relative_to(folder): stamp(path) for path in sorted(folder.rglob("*"))}
+
+    def moved(self, saved: Saved) -> Iterator[Saved]:
+        """A saved object with each place that it has in this folder."""
+        if place := saved.place:
+            for path in self._paths(place):
+                yield dataclasses.replace(saved, place=dataclasses.replace(place, path=path))
+
+    def _paths(self, place: Place) -> list[Path]:
+        if place.stamp:
+            return [path for path, own in self._stamps.items() if own == place.stamp]
+        roots = filter(place.path.is_relative_to, (self._folder, os.environ["SM_MODULE_DIR"]))
+        return [path for path in map(place.path.relative_to, roots) if (self._folder / path).exists()]
+
+
+def _ranked(models: list[Model]) -> list[Model]:
+    """One model for each file, the default first. Of several models in one file, the first counts."""
+    by_path: dict[Path, Model] = {}
+    for model in sorted(models, key=lambda model: bool(model.problem)):
+        by_path.setdefault(model.place.path, model)
+
+    def rank(model: Model) -> tuple[Any, ...]:
+        path = model.place.path
+        return bool(model.problem), not model.is_best, not _is_named_best(model), -model.order, not model.skeleton, path
+
+    return sorted(by_path.values(), key=rank)
+
+
+def _is_named_best(model: Model) -> bool:
+    return "best" in str(model.place.path).lower()
+
+
+def _entry(model: Model, described: dict[str, Any], out: Path) -> dict[str, Any]:
+    signature = {"model": model.place.path.as_posix(), **model.signature, **described["signature"]}
+    if model.place.key:
+        signature["key"] = list(model.place.key)
+    if model.skeleton:
+        name = f"module-{hashlib.sha256(model.skeleton).hexdigest()[:8]}.pkl"
+        (out / name).write_bytes(model.skeleton)
+        signature["skeleton"] = f"{FOLDER}/{name}"
+    is_best = model.is_best or _is_named_best(model)
+    return {**described, "signature": signature, "best": is_best, "problem": model.problem}
+
+
+if __name__ == "__main__":
+    warnings.simplefilter("ignore")
+    main(Path(sys.argv[1]), Path(os.environ["SM_MODEL_DIR"]))

@@ -1,0 +1,90 @@
+"""Chooses the check for a model, and completes its description."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from polyshare.data.inputs import takes_images
+from polyshare.observer.check import images, tables, tokens
+from polyshare.observer.check.outcome import Outcome, bounds_of, is_table, pooled
+from polyshare.observer.check.registered import Registered
+from polyshare.observer.notes import Model, Notes
+from polyshare.observer.sample import Sample
+
+_MAX_CODE = 10_000  # a smaller integer can be an index into a table of the model
+
+
+class Describer:
+    """The places in the notes are relative to the working folder."""
+
+    def __init__(self, notes: Notes) -> None:
+        self._notes = notes
+        self._data = Registered(next(iter(notes.charsets), None))
+        self._described: dict[int, dict[str, Any]] = {}  # the checkpoints of a model share their samples
+
+    def describe(self, model: Model) -> dict[str, Any]:
+        """The fields of polyshare.translation.observed.ObservedModel that the check decides."""
+        if id(model.received) not in self._described:
+            self._described[id(model.received)] = self._describe(model)
+        return self._described[id(model.received)]
+
+    def _describe(self, model: Model) -> dict[str, Any]:
+        samples = model.received.training or model.received.evaluation
+        try:
+            outcome = self._check(model, samples)
+        except Exception as error:  # its message can quote the data
+            outcome = Outcome.of("unknown", f"the comparison with the training failed with {type(error).__name__}")
+        if model.is_network and (classes := self._classes_of_datasets(model)):
+            outcome.signature.setdefault("classes", classes)
+        if model.received.categories:
+            tables.add_categories(outcome, model)
+        if self._data.charset and "columns" in outcome.signature:
+            outcome.signature["reading"] = {"parameters": {"charset": self._data.charset}}
+        used = [one.place for one in outcome.used]
+        places = [one.place for one in self._notes.transformers if one.place and one.place not in used]
+        has_own_inputs = model.is_network and "steps" not in outcome.signature
+        return {
+            "signature": outcome.signature,
+            "preprocessing": outcome.preprocessing,
+            "without_steps": outcome.without_steps,
+            "ranges": list(map(_range, samples)) if has_own_inputs else [],
+            "used": sorted({place.path.as_posix() for place in used if place}),
+            "unused": sorted({"".join([one.path.as_posix(), *(f"[{key}]" for key in one.key)]) for one in places}),
+        }
+
+    def _check(self, model: Model, samples: list[Sample]) -> Outcome:
+        if model.received.tokens and model.place.path.is_dir():
+            return tokens.check(model, self._data)
+        if not samples:
+            return Outcome.of("unknown", "the model's inputs were not seen in its training")
+        has_images = bool(self._notes.images or self._data.images)
+        if has_images and takes_images([{"shape": [None, *sample.shape]} for sample in samples]):
+            return images.check(model.received, self._notes, self._data)
+        if self._data.tables:
+            return tables.check(model, samples, self._notes.transformers, self._data)
+        if has_images:
+            reason = "the program turns the images into other values"
+            return Outcome.of("prepared", reason, columns=pooled(samples[0]), refuses_images=True)
+        return Outcome.of("unknown", "polyshare can't read the training data", columns=pooled(samples[0]))
+
+    def _classes_of_datasets(self, model: Model) -> list[Any]:
+        """The classes, if the datasets agree on them and the model has a score for each."""
+        fitting = {tuple(names) for names in self._notes.classes if len(names) == model.class_count}
+        return list(fitting.pop()) if len(fitting) == 1 else []
+
+
+def _range(sample: Sample) -> list[Any] | None:
+    """The range in which the gate generates an input's values."""
+    if is_table([sample]) and sample.columns[0].dtype != object:
+        ranges = [_clipped_bounds(column) for column in sample.columns]
+        return ranges if all(ranges) else None
+    return [bounds] if (bounds := _clipped_bounds(*sample.columns)) else None
+
+
+def _clipped_bounds(*columns: np.ndarray) -> list[float] | None:
+    bounds = bounds_of(*columns)
+    if bounds and columns[0].dtype.kind in "iu" and bounds[1] <= _MAX_CODE:
+        return [bounds[0], min(bounds[1], float(np.max(columns)))]
+    return bounds

@@ -1,0 +1,107 @@
+"""The check of a model that was trained on images."""
+
+from __future__ import annotations
+
+import io
+import math
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from polyshare.data import image_steps, preprocessing
+from polyshare.data.files.sources import Source
+from polyshare.data.report import Unreadable, counted
+from polyshare.observer.check.outcome import Outcome, pooled
+from polyshare.observer.check.registered import Registered
+from polyshare.observer.notes import ImageSteps, Notes, Received
+from polyshare.observer.sample import Sample, positions
+
+_TRIED_FILES = 32
+_MIN_FOUND = 3  # images
+_MIN_EXPECTED = 8  # images that a sample must be expected to have, before their absence counts
+_LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, of 255; decoders of JPEG differ
+_MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
+
+
+def check(received: Received, notes: Notes, data: Registered) -> Outcome:
+    samples = [*received.evaluation, *received.training]  # without augmentation first
+    files = _tried_files(notes, data)
+    for sample in samples:
+        rows = np.column_stack(sample.columns).astype(np.float32)
+        for steps in _candidates(notes, sample):
+            found = sum(_is_among(rows, sample.shape, steps, file) for file in files)
+            if found >= min(_MIN_FOUND, len(files)):
+                reason = f"{counted(found, 'registered image')} became inputs that the model received"
+                return _with_steps(Outcome.of("raw", reason), steps, sample)
+    sample = samples[0]
+    unsupported = sorted({name for one in notes.image_steps for name in one.unsupported})
+    expected = len(notes.images) + len(files) * max(map(len, samples)) / max(1, len(data.images))
+    is_augmented = bool(notes.image_steps) and all(one.is_random for one in notes.image_steps)
+    if not unsupported and (is_augmented or expected < _MIN_EXPECTED):
+        for one in sorted(notes.image_steps, key=lambda one: one.is_random):
+            if _has_bounds_of(one, sample):
+                reason = "the program's deterministic transforms are applied, but no unchanged image was seen"
+                return _with_steps(Outcome.of("unknown", reason), one.steps, sample)
+    reason = "the model received other pixels than polyshare makes of the registered images"
+    if unsupported:
+        reason += f", probably because of {', '.join(unsupported)}"
+    return Outcome.of("prepared", reason, columns=pooled(sample), refuses_images=True)
+
+
+def _with_steps(outcome: Outcome, steps: list[dict[str, Any]], sample: Sample) -> Outcome:
+    outcome.signature["image"] = steps
+    outcome.without_steps = Outcome.of("unknown", "the description has other steps than the training").preprocessing
+    outcome.without_steps["columns"] = pooled(sample)
+    return outcome
+
+
+def _tried_files(notes: Notes, data: Registered) -> list[Source]:
+    """The first images of the program's datasets, or else some from all over the registered ones."""
+    from PIL import Image
+
+    registered = {str(file.path): file for file in data.images}
+    files = []
+    for image in notes.images:
+        if isinstance(image, np.ndarray):
+            content = io.BytesIO()
+            Image.fromarray(image).save(content, "PNG")
+            files.append(Source.in_memory("image.png", content.getvalue()))
+        elif file := registered.get(str(Path(image).resolve())):
+            files.append(file)
+    files = files or data.images
+    return files[:: math.ceil(len(files) / _TRIED_FILES)]
+
+
+def _candidates(notes: Notes, sample: Sample) -> Iterator[list[dict[str, Any]]]:
+    """The program's own steps. If it has none, the ways in which our reader takes images of any size."""
+    tried = []
+    for one in sorted(notes.image_steps, key=lambda one: one.is_random):
+        if one.steps and one.steps not in tried:
+            tried.append(one.steps)
+            yield one.steps
+    if not tried:
+        _, *size = image_steps.channels_first(sample.shape)
+        for method in image_steps.USUAL_FILTERS:
+            for divisor in (255, 1):
+                yield [{"resize": size, "filter": method}, {"divide": divisor}]
+
+
+def _is_among(rows: np.ndarray, shape: tuple[int, ...], steps: list[dict[str, Any]], file: Source) -> bool:
+    with suppress(Unreadable):
+        pixels = image_steps.read(file, steps, shape).ravel()[positions(math.prod(shape))]
+        low, high = preprocessing.pixel_range(steps)
+        has_other_decoder = file.suffix != ".png" and steps[0].get("filter") == "linear"
+        tolerance = (_JPEG_LEVELS if has_other_decoder else _LEVELS) * (high - low) / 255
+        return bool(np.abs(rows - pixels).mean(1).min() <= tolerance < pixels.std() / _MIN_CONTRAST)
+    return False
+
+
+def _has_bounds_of(candidate: ImageSteps, sample: Sample) -> bool:
+    """Whether the model's values fill much of the range that some steps give, and don't leave it."""
+    low, high = preprocessing.pixel_range(candidate.steps)
+    own_low, own_high = np.quantile(sample.columns, [0.01, 0.99])
+    margin = (high - low) / 100
+    return bool(low - margin <= own_low and own_high <= high + margin and own_high - own_low > (high - low) / 4)

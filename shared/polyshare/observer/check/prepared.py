@@ -1,0 +1,94 @@
+"""Describes how a model's inputs differ from the registered rows, so that predictions can recognise raw ones."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from polyshare.data import raw_values
+from polyshare.data.names import key
+from polyshare.data.report import listed
+from polyshare.observer.check.matching import Column
+from polyshare.observer.check.outcome import Outcome, bounds_of, is_table, pooled
+from polyshare.observer.check.registered import RawTable
+from polyshare.observer.sample import Sample, positions
+
+_MAX_OVERLAP = 0.02  # the share of the model's rows that may lie within the raw bounds, if the two count as apart
+_QUANTILES = np.linspace(0.05, 0.95, 19)
+
+
+def nearest(samples: list[Sample], tables: list[RawTable]) -> RawTable:
+    """The table that the samples most probably come from."""
+    names = {key(name) for sample in samples for name in sample.names or ()}
+
+    def likeness(table: RawTable) -> tuple[int, int]:
+        return sum(key(one.name) in names for one in table.columns), len(table.columns) * len(table.columns[0].values)
+
+    return max(tables, key=likeness)
+
+
+def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Outcome:
+    """The outcome for inputs that are not rows of the table."""
+    if not is_table(samples):
+        (described,) = columns = pooled(samples[0])
+        described["raw"] = _bounds_of_all(table)
+        received = [np.concatenate(samples[0].columns)]
+    else:
+        received = [values for sample in samples for values in sample.columns]
+        names = [name for sample in samples for name in sample.names or [""] * sample.width]
+        everything = _bounds_of_all(table)
+        origins = _origins(names, received, table)
+        columns = [_column(*own, everything) for own in zip(names, received, origins, strict=True)]
+    apart = _are_apart(columns, received)
+    if not (is_complete or apart):
+        return Outcome.of("unknown", "the data are too large to find the rows that the model received", columns=columns)
+    reason = "the model received other values than the registered ones"
+    if changed := [one["name"] for one in columns if one.get("name") and ("raw" in one or "filled" in one)]:
+        reason += f", in {listed(map(repr, changed), 4)}"
+    return Outcome.of("prepared", reason, columns=columns, apart=apart)
+
+
+def _bounds_of_all(table: RawTable) -> list[float] | None:
+    return bounds_of(*(table.columns[at].values for at in positions(len(table.columns))))
+
+
+def _origins(names: list[str], received: list[np.ndarray], table: RawTable) -> Sequence[Column | None]:
+    """The raw column that a user would pass for each of the model's. This only serves to recognise raw rows."""
+    by_name = {key(column.name): column for column in table.columns}
+    named = [by_name.get(key(name)) for name in names]
+    numbers = [column for column in table.columns if column.values.dtype != object]
+    if any(named) or not 0 <= len(numbers) - len(names) <= 2:  # an identifier and the target
+        return named
+    windows = [numbers[start : start + len(names)] for start in range(len(numbers) - len(names) + 1)]
+    return min(windows, key=lambda window: sum(map(_difference, window, received)))
+
+
+def _difference(column: Column, values: np.ndarray) -> float:
+    """How much two distributions differ, apart from their scales."""
+    if values.dtype == object:
+        return 0.0
+    first, second = (np.nanquantile(one[:1000].astype(float), _QUANTILES) for one in (column.values, values))
+    return float(1 - np.nan_to_num(np.corrcoef(first, second)[0, 1]))
+
+
+def _column(name: str, values: np.ndarray, origin: Column | None, everything: list[float] | None) -> dict[str, Any]:
+    described: dict[str, Any] = {"name": name, "bounds": bounds_of(values)}
+    if origin is None:
+        return described | {"raw": everything}
+    if not origin.contains(values).all():
+        described["raw"] = bounds_of(origin.values)
+    are_numbers = object not in (values.dtype, origin.values.dtype)
+    if are_numbers and np.isnan(origin.values).any() and not np.isnan(values).any():
+        described["filled"] = True
+    return described
+
+
+def _are_apart(columns: list[dict[str, Any]], received: list[np.ndarray]) -> bool:
+    """Whether the model's own rows hardly ever lie within the bounds of the raw ones."""
+    changed = [at for at, column in enumerate(columns) if column.get("raw") and column["bounds"]]
+    if not changed:
+        return False
+    rows = np.column_stack([received[at] for at in changed])
+    return bool(raw_values.fits(rows, np.array([columns[at]["raw"] for at in changed])).mean() <= _MAX_OVERLAP)

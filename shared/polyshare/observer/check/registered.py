@@ -1,0 +1,129 @@
+"""The registered data of a training, as our reader gives them to a model."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property, partial
+from pathlib import Path
+
+import numpy as np
+
+from polyshare.data import encoding, layout
+from polyshare.data.files import formats, parts, sources
+from polyshare.data.files.header import Expected
+from polyshare.data.files.sources import Source
+from polyshare.data.options import Options
+from polyshare.data.report import ReadingReport, Unreadable
+from polyshare.data.table import Table, texts
+from polyshare.observer.check.matching import Column
+from polyshare.observer.sample import column_of
+
+_MAX_CELLS = 5_000_000  # of all tables; a limit of time would not be repeatable
+_MAX_FILES, _MAX_TEXTS = 200, 10_000
+_MAX_FILE_BYTES, _MAX_ARRAY_BYTES = 2 * 1024**3, 128 * 1024**2
+_PART_BYTES = 8 * 1024**2
+
+
+@dataclass
+class RawTable:
+    """The rows of all files that have the same columns."""
+
+    columns: list[Column]
+    has_header: bool = False
+    is_array: bool = False  # such files have no columns that a description could name
+
+
+class Registered:
+    """Each kind of data is read when it is first needed."""
+
+    def __init__(self, charset: str | None) -> None:
+        self.charset = charset
+        self.is_complete = True  # whether `tables` has all rows
+        self._cells = 0
+
+    @cached_property
+    def images(self) -> list[Source]:
+        return [file for file in self._files if file.suffix in layout.IMAGES]
+
+    @cached_property
+    def tables(self) -> list[RawTable]:
+        """The tables and arrays, those of the training first."""
+        documents = [file for file in self._files if file.suffix == ".txt" and file.folders]
+        found = [*self._of_tables(), *self._of_arrays()]
+        if len(documents) > 2:
+            found.append(self._of_documents(documents))
+        return found
+
+    @cached_property
+    def _files(self) -> list[Source]:
+        channels = sorted(json.loads(os.environ["SM_CHANNELS"]), key=lambda name: name != "train")
+        folders = [Path(os.environ["SM_INPUT_DIR"], "data", name) for name in channels]
+        data = [folder for folder in folders if folder.name != "base" and not any(folder.glob("*.safetensors"))]
+        return [file for folder in data for file in sources.find(folder)]
+
+    def _of_tables(self) -> Iterator[RawTable]:
+        files = [file for file in self._files if layout.rank(file) < len(layout.TABLES)]
+        files.sort(key=lambda file: (layout.rank(file), layout.split_of(file) not in (None, "train")))
+        by_header: dict[tuple[str, ...], list[Table]] = {}
+        for file in files[:_MAX_FILES]:
+            with suppress(Unreadable):
+                for part in self._parts(file):
+                    by_header.setdefault(tuple(part.columns), []).append(part)
+        if any(file.suffix != ".txt" for file in files[_MAX_FILES:]):
+            self.is_complete = False
+        for names, own in by_header.items():
+            columns = [Column(name, partial(_values, own, name), partial(_texts, own, name)) for name in names]
+            yield RawTable(columns, own[0].has_header)
+
+    def _parts(self, file: Source) -> Iterator[Table]:
+        if self._has_room(file, _MAX_FILE_BYTES):
+            for part in parts.read(file, Options(charset=self.charset), ReadingReport(), Expected(), _PART_BYTES):
+                if not self._has_room(file, _MAX_FILE_BYTES):
+                    return
+                self._cells += len(part) * len(part.columns)
+                yield part
+
+    def _of_arrays(self) -> Iterator[RawTable]:
+        by_shape: dict[tuple[int, ...], list[np.ndarray]] = {}
+        for file in self._files:
+            if file.suffix in layout.ARRAYS and self._has_room(file, _MAX_ARRAY_BYTES):
+                with suppress(Unreadable):
+                    for array in formats.arrays(file).values():
+                        self._cells += array.size
+                        if array.ndim > 1 and array.size:
+                            by_shape.setdefault(array.shape[1:], []).append(array.reshape(len(array), -1))
+        for arrays in by_shape.values():
+            rows = np.concatenate(arrays)
+            columns = [Column(str(at), partial(column_of, rows, at)) for at in range(rows.shape[1])]
+            yield RawTable(columns, is_array=True)
+
+    def _of_documents(self, files: list[Source]) -> RawTable:
+        """Files of one text each."""
+        self.is_complete &= len(files) <= _MAX_TEXTS
+
+        def read() -> np.ndarray:
+            contents = (next(file.chunks(), b"") for file in files[:_MAX_TEXTS])
+            return np.array([content.decode(errors="replace") for content in contents], object)
+
+        return RawTable([Column("text", read)], is_array=True)
+
+    def _has_room(self, file: Source, most_bytes: int) -> bool:
+        has_room = self._cells < _MAX_CELLS and file.path.stat().st_size <= most_bytes
+        self.is_complete &= has_room
+        return has_room
+
+
+def _values(own: list[Table], name: str) -> np.ndarray:
+    try:
+        numbers = [encoding.apply([{"column": name}], part, Options(), ReadingReport()) for part in own]
+    except Unreadable:
+        return _texts(own, name)
+    return np.concatenate(numbers)[:, 0]
+
+
+def _texts(own: list[Table], name: str) -> np.ndarray:
+    return np.concatenate([texts(part.columns[name]).to_numpy() for part in own])

@@ -1,0 +1,158 @@
+"""Applies the program's transformers to the registered rows, and names those that lead to a model's input."""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial, reduce
+from typing import Any
+
+import numpy as np
+
+from polyshare.observer.check import matching
+from polyshare.observer.check.matching import Column
+from polyshare.observer.notes import Place, Transformer
+from polyshare.observer.sample import Sample, column_of
+
+
+class Inexpressible(Exception):
+    """The steps of a signature can't make these columns."""
+
+
+@dataclass(frozen=True)
+class Applied:
+    transformer: Transformer
+    inputs: list[Column]
+    outputs: list[Column]
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The raw columns and the steps of a signature."""
+
+    columns: list[Column]
+    steps: list[dict[str, Any]]
+    used: list[Applied]
+
+
+class Derived:
+    """A table's columns, and those that transformers make of them."""
+
+    def __init__(self, raw: list[Column], *, is_complete: bool) -> None:
+        self._raw = raw
+        self._is_complete = is_complete
+        self._applied: list[Applied] = []  # the latest first
+
+    def find(self, sample: Sample) -> matching.Match | None:
+        tables = [*(applied.outputs for applied in self._applied), self._raw]
+        return matching.find(sample, tables, is_complete=self._is_complete)
+
+    def apply(self, transformer: Transformer, *, as_scale: bool) -> None:
+        """Add a transformer's outputs, if it was fitted on columns that are here."""
+        with suppress(Exception):  # such as a class of the user's, which no translator supports
+            if (match := self.find(transformer.received)) is None:
+                return
+            if as_scale and transformer.scale:
+                numbers = np.column_stack([column.values for column in match.columns])
+                table = (numbers - transformer.scale["mean"]) / transformer.scale["std"]
+            else:
+                table = _transformed(transformer, match.columns)
+            width = table.shape[1]
+            names = [column.name for column in match.columns] if width == len(match.columns) else [""] * width
+            outputs = [Column(name, partial(column_of, table, at), is_computed=True) for at, name in enumerate(names)]
+            self._applied.insert(0, Applied(transformer, match.columns, outputs))
+
+    def plan(self, columns: list[Column]) -> Plan:
+        """Undo the transformers one by one, until only raw columns are left. Raises Inexpressible."""
+        steps: list[dict[str, Any]] = []
+        used: list[Applied] = []
+        for applied in self._applied:
+            if set(applied.outputs).isdisjoint(columns):
+                continue
+            step = _step(applied.transformer)
+            if columns != applied.outputs or any("columns" in later for later in steps):
+                step["columns"] = [column.name for column in applied.inputs]
+            columns = _undone(applied, columns)
+            steps.insert(0, step)
+            used.insert(0, applied)
+        if len(set(columns)) < len(columns) or any("" in step.get("columns", ()) for step in steps):
+            raise Inexpressible
+        return Plan(columns, steps, used)
+
+
+def as_one_scale(plan: Plan) -> dict[str, list[float]]:
+    """The steps of a plan that has only scalers, as one step for all columns."""
+    place = {column.name: at for at, column in enumerate(plan.columns)}
+    mean = np.zeros(len(place))
+    std = np.ones(len(place))
+    for applied in plan.used:
+        assert applied.transformer.scale
+        own = [place[column.name] for column in applied.inputs]
+        mean[own] += std[own] * applied.transformer.scale["mean"]
+        std[own] *= applied.transformer.scale["std"]
+    return {"mean": mean.tolist(), "std": std.tolist()}
+
+
+def _step(transformer: Transformer) -> dict[str, Any]:
+    if transformer.place is None:
+        return dict(transformer.scale or {})
+    step: dict[str, Any] = {"file": transformer.place.path.as_posix()}
+    if transformer.place.key:
+        step["key"] = list(transformer.place.key)
+    return step
+
+
+def _undone(applied: Applied, columns: list[Column]) -> list[Column]:
+    """The columns with a transformer's inputs instead of its outputs."""
+    if not set(applied.outputs) <= set(columns):
+        raise Inexpressible
+    if len(applied.inputs) == len(applied.outputs):
+        before = dict(zip(applied.outputs, applied.inputs, strict=True))
+        return [before.get(column, column) for column in columns]
+    start = columns.index(applied.outputs[0])
+    end = start + len(applied.outputs)
+    if columns[start:end] != applied.outputs:
+        raise Inexpressible
+    return [*columns[:start], *applied.inputs, *columns[end:]]
+
+
+def _transformed(transformer: Transformer, columns: Sequence[Column]) -> Any:
+    """The answer of the saved transformer, which is the one that a translation gets."""
+    import pandas
+
+    assert transformer.place
+    sample = transformer.received
+    texts = as_texts(sample, columns)
+    cells = [_with_nan(column.texts) if column in texts else column.values for column in columns]
+    frame = pandas.DataFrame(dict(zip(sample.names or range(len(cells)), cells, strict=True)))
+    rows = frame if sample.names else frame.to_numpy().reshape(-1, *sample.shape)
+    table = _load(transformer.place).transform(rows)
+    if hasattr(table, "tocsc"):
+        return table.tocsc()
+    return table if table.ndim == 2 else np.reshape(table, (-1, 1))
+
+
+def as_texts(sample: Sample, columns: Sequence[Column]) -> set[Column]:
+    """The columns that a sample has as texts."""
+    return {column for column, values in zip(columns, sample.columns, strict=False) if values.dtype == object}
+
+
+def _with_nan(texts: np.ndarray) -> np.ndarray:
+    return np.array([np.nan if text in matching.MISSING else text for text in texts], object)
+
+
+def _load(place: Place) -> Any:
+    """This is the sandbox of the program that wrote the file."""
+    with place.path.open("rb") as file:
+        is_skops = file.read(2) == b"PK"
+    if is_skops:
+        from skops import io
+
+        content = io.load(place.path, trusted=io.get_untrusted_types(file=place.path))
+    else:
+        import joblib
+
+        content = joblib.load(place.path)
+    return reduce(operator.getitem, place.key, content)

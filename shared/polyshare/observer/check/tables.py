@@ -1,0 +1,125 @@
+"""The check of a model that was trained on tables or arrays."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from polyshare.data.names import key
+from polyshare.data.report import counted
+from polyshare.observer.check import prepared, steps, target
+from polyshare.observer.check.outcome import Outcome, bounds_of
+from polyshare.observer.check.registered import RawTable, Registered
+from polyshare.observer.notes import Model, Transformer
+from polyshare.observer.sample import MAX_WIDTH, Sample
+
+
+def check(model: Model, samples: list[Sample], transformers: list[Transformer], data: Registered) -> Outcome:
+    sample = _as_one(samples)
+    for table in data.tables:
+        with suppress(steps.Inexpressible):
+            outcome = _of_table(model, sample, table, transformers, data) if sample else None
+            if outcome and (len(samples) == 1 or _are_named_inputs(samples, outcome)):
+                return outcome
+    nearest = prepared.nearest(samples, data.tables)
+    outcome = prepared.describe(samples, nearest, is_complete=data.is_complete)
+    if unsaved := sorted({one.kind for one in transformers if one.place is None and one.classes is None}):
+        outcome.preprocessing["reason"] += f"; the program fits {', '.join(unsaved)} without saving it"
+    inputs = {name for one in samples for name in one.names or ()}
+    target.add(outcome, model, [column for column in nearest.columns if column.name not in inputs], transformers)
+    return outcome
+
+
+def add_categories(outcome: Outcome, model: Model) -> None:
+    """CatBoost saves only hashes of its categories, and the translation needs their names."""
+    for sample in model.received.training:
+        names = sample.names or map(str, range(sample.width))
+        columns = outcome.signature.setdefault("columns", [{"name": name, "dtype": "float64"} for name in names])
+        for at, categories in model.received.categories.items():
+            if len(columns) == sample.width:
+                columns[at] |= {"dtype": "string", "categories": categories}
+
+
+def _as_one(samples: list[Sample]) -> Sample | None:
+    """Several inputs take a table only if each is one named column."""
+    if len(samples) == 1:
+        return samples[0]
+    if not all(sample.names and sample.width == 1 for sample in samples):
+        return None
+    joined = Sample(samples[0].values, (len(samples),), [name for sample in samples for name in sample.names or ()])
+    joined.columns = [sample.columns[0] for sample in samples]
+    return joined
+
+
+def _are_named_inputs(samples: list[Sample], outcome: Outcome) -> bool:
+    """Whether each of several inputs takes the raw column of its name."""
+    names = [column["name"] for column in outcome.signature.get("columns", ())]
+    own = [name for sample in samples for name in sample.names or ()]
+    return "steps" not in outcome.signature and list(map(key, names)) == list(map(key, own))
+
+
+def _can_be_step(transformer: Transformer, model: Model) -> bool:
+    """Of the transformers that the program didn't save, only means and deviations may be published."""
+    is_public = transformer.place is not None or transformer.kind == "StandardScaler"
+    return is_public and (transformer.scale is not None or not model.is_network)
+
+
+def _of_table(
+    model: Model,
+    sample: Sample,
+    table: RawTable,
+    transformers: list[Transformer],
+    data: Registered,
+) -> Outcome | None:
+    """The outcome, if the model's inputs come from this table. Raises Inexpressible."""
+    derived = steps.Derived(table.columns, is_complete=data.is_complete)
+    for transformer in transformers:
+        if _can_be_step(transformer, model):
+            derived.apply(transformer, as_scale=model.is_network or transformer.place is None)
+    match = derived.find(sample)
+    if match is None:
+        return None
+    plan = derived.plan(match.columns)
+    outcome = _matched(sample, plan, is_complete=data.is_complete)
+    if _needs_columns(model, sample, table, plan):
+        texts = steps.as_texts(sample, match.columns)
+        for applied in plan.used:
+            texts |= steps.as_texts(applied.transformer.received, applied.inputs)
+        outcome.signature["columns"] = [
+            {"name": column.name, "dtype": "string" if column in texts else "float64"} for column in plan.columns
+        ]
+    if plan.steps:
+        outcome.signature["steps"] = [steps.as_one_scale(plan)] if model.is_network else plan.steps
+        outcome.without_steps = prepared.describe([sample], RawTable(plan.columns), is_complete=True).preprocessing
+    if not table.is_array:
+        inputs = set(plan.columns)
+        others = [column for column in table.columns if column not in inputs]
+        target.add(outcome, model, others, transformers, match if data.is_complete else None)
+    return outcome
+
+
+def _matched(sample: Sample, plan: steps.Plan, *, is_complete: bool) -> Outcome:
+    after = f" after {', '.join(applied.transformer.kind for applied in plan.used)}" if plan.used else ""
+    columns: Sequence[dict[str, Any]] = []
+    if len(plan.columns) <= MAX_WIDTH:
+        columns = [{"name": column.name, "bounds": bounds_of(column.values)} for column in plan.columns]
+    if is_complete:
+        reason = f"{counted(len(sample), 'row')} that the model received equal registered rows{after}"
+    else:
+        reason = f"some rows that the model received equal registered rows{after}, but the data are too large to check"
+    outcome = Outcome.of("raw" if is_complete else "unknown", reason, columns=columns)
+    outcome.used = [applied.transformer for applied in plan.used]
+    return outcome
+
+
+def _needs_columns(model: Model, sample: Sample, table: RawTable, plan: steps.Plan) -> bool:
+    """Whether the description must name the columns, because the model's own names or order don't lead to them."""
+    if table.is_array:
+        return plan.columns != table.columns or any("columns" in step for step in plan.steps)
+    if plan.steps or model.is_network or not sample.names:
+        return True
+    names = [column.name for column in plan.columns]
+    if table.has_header:
+        return list(map(key, names)) != list(map(key, sample.names))
+    return names != sorted(names, key=int)

@@ -1,0 +1,92 @@
+"""The notes that the first phase leaves for the second."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from polyshare.observer.sample import Sample
+
+_STAMPED_BYTES = 1024 * 1024  # at each end of a file
+
+Key = tuple[str | int, ...]  # leads to an object inside nested dicts and lists
+
+
+@dataclass(frozen=True)
+class Place:
+    """Where an object was saved. The `stamp` finds a file again after it was moved or copied."""
+
+    path: Path
+    stamp: bytes
+    key: Key = ()
+
+
+@dataclass
+class Received:
+    """A sample of each input of a model."""
+
+    training: list[Sample] = field(default_factory=list)
+    evaluation: list[Sample] = field(default_factory=list)  # usually without augmentation
+    target: Sample | None = None  # of the rows of `training`
+    tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
+    categories: dict[int, list[str]] = field(default_factory=dict)  # all of them, by column; only for CatBoost
+
+
+@dataclass
+class Model:
+    """A saved model."""
+
+    place: Place
+    order: int  # a later model has a larger number
+    received: Received
+    is_network: bool = False
+    is_best: bool = False  # according to the program's own record
+    class_count: int | None = None  # of a classifier; of a network, the width of its only output
+    signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
+    skeleton: bytes = b""  # see watch.skeleton
+    problem: str = ""  # why it has no description
+
+
+@dataclass
+class Transformer:
+    """One fit of a transformer of scikit-learn."""
+
+    kind: str  # the name of its class
+    received: Sample
+    scale: dict[str, list[float]] | None = None  # the `mean` and `std` of a scaler
+    classes: list[Any] | None = None  # of a label encoder
+    place: Place | None = None
+
+
+@dataclass
+class ImageSteps:
+    """A way in which the program prepares images."""
+
+    steps: list[dict[str, Any]]  # see polyshare.data.image_steps
+    is_random: bool = False  # whether augmentations were left out
+    unsupported: list[str] = field(default_factory=list)  # other transforms that were left out
+
+
+@dataclass
+class Notes:
+    models: list[Model] = field(default_factory=list)
+    transformers: list[Transformer] = field(default_factory=list)  # in the order of their fits
+    image_steps: list[ImageSteps] = field(default_factory=list)
+    images: list[Any] = field(default_factory=list)  # the first ones of each dataset, as paths or as pixels
+    classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
+    charsets: list[str] = field(default_factory=list)  # with which tables were read
+
+
+def stamp(path: Path) -> bytes:
+    """A quick digest of a file; empty for a folder."""
+    if not path.is_file():
+        return b""
+    with path.open("rb") as file:
+        start = file.read(_STAMPED_BYTES)
+        size = file.seek(0, os.SEEK_END)
+        file.seek(max(len(start), size - _STAMPED_BYTES))
+        return hashlib.sha256(b"%d %b%b" % (size, start, file.read())).digest()

@@ -1,0 +1,112 @@
+"""A bounded copy of the rows that a model or a transformer received."""
+
+from __future__ import annotations
+
+import functools
+import math
+import numbers
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+MAX_WIDTH = 1024  # of rows that are kept whole
+_PICKED = 256  # values that are kept of a wider row
+_MAX_VALUES, _MAX_ROWS = 2_000_000, 50_000
+_GOLDEN_RATIO = (1 + math.sqrt(5)) / 2  # unlike a fixed step, its multiples never line up with an image's columns
+
+
+@dataclass
+class Sample:
+    """`values` is an array or a frame, with a column for each of `positions(width)`."""
+
+    values: Any
+    shape: tuple[int, ...]  # of one row
+    names: list[str] | None = None  # of all columns
+
+    @classmethod
+    def of(cls, data: Any, step: int | None = None) -> Sample:
+        """Copy every `step`th row of a frame, an array, a sparse matrix or a list."""
+        if hasattr(data, "to_pandas"):
+            data = data.to_pandas()
+        step = step or step_for(data)
+        if hasattr(data, "iloc") and data.ndim == 2:
+            names = list(data.columns)
+            rows = data.iloc[::step]
+            if len(names) > MAX_WIDTH:
+                rows = rows.iloc[:, positions(len(names))]
+            return cls(rows.copy(), (len(names),), names if all(isinstance(name, str) for name in names) else None)
+        if hasattr(data, "tocsr"):
+            return cls(data.tocsr()[::step][:, positions(data.shape[1])].toarray(), data.shape[1:])
+        rows = getattr(data, "iloc", data)[::step]
+        array = np.asarray(rows, object if isinstance(rows, list | tuple) else None)
+        flat = array.reshape(len(array), -1)
+        return cls(flat.take(positions(flat.shape[1]), axis=1), array.shape[1:])
+
+    @classmethod
+    def joined(cls, batches: Sequence[Sample]) -> Sample:
+        """The batches that have the shape of the first one."""
+        first = batches[0]
+        return cls(
+            np.concatenate([one.values for one in batches if one.shape == first.shape]), first.shape, first.names
+        )
+
+    def __len__(self) -> int:
+        return len(self.values)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Without a frame, so that the check needs no pandas."""
+        return {**vars(self), "columns": self.columns, "values": range(len(self))}
+
+    @property
+    def width(self) -> int:
+        return math.prod(self.shape)
+
+    @functools.cached_property
+    def columns(self) -> list[np.ndarray]:
+        return [column_of(self.values, at) for at in range(self.values.shape[1])]
+
+
+def step_for(data: Any) -> int:
+    """The distance between the sampled rows."""
+    rows, *inner = data.shape if hasattr(data, "shape") else (len(data), np.size(data[0]))
+    return math.ceil(int(rows) / most_rows(math.prod(inner)))
+
+
+def most_rows(width: int) -> int:
+    return min(_MAX_ROWS, _MAX_VALUES // max(1, len(positions(width))))
+
+
+@functools.lru_cache(64)
+def positions(width: int) -> np.ndarray:
+    """The values that a sample keeps of each flattened row."""
+    if width <= MAX_WIDTH:
+        return np.arange(width)
+    return np.unique((np.arange(_PICKED) * _GOLDEN_RATIO % 1 * width).astype(np.int64))
+
+
+def column_of(table: Any, at: int) -> np.ndarray:
+    """A column of a frame or a matrix: numbers with NaN for missing ones, or else objects that are texts."""
+    if hasattr(table, "iloc"):
+        series = table.iloc[:, at]
+        cells = series.to_numpy()
+        if cells.dtype.kind not in "fiub":
+            cells = np.where(series.isna(), np.nan, series.astype(object))
+    elif hasattr(table, "toarray"):
+        cells = table[:, [at]].toarray()[:, 0]
+    else:
+        cells = table[:, at]
+    if cells.dtype.kind in "fiub":
+        return np.asarray(cells)
+    if all(cell is None or isinstance(cell, numbers.Real | np.bool_) for cell in cells):
+        return np.asarray(cells, np.float64)
+    return np.array([_text(cell) for cell in cells], object)
+
+
+def _text(cell: object) -> str:
+    if isinstance(cell, bytes):
+        return cell.decode(errors="replace")
+    if hasattr(cell, "isoformat"):
+        return str(cell).removesuffix(" 00:00:00")
+    return "" if cell is None or cell != cell else str(cell)

@@ -1,0 +1,181 @@
+"""Watches scikit-learn and the boosting libraries. They have no hooks, so their public methods are wrapped."""
+
+from __future__ import annotations
+
+import functools
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import numpy as np
+
+from polyshare.observer.notes import Key, Model, Place, Received, Transformer
+from polyshare.observer.sample import Sample, step_for
+from polyshare.observer.watch import hooks, saving, session
+
+_LIBRARIES = ("sklearn", "imblearn", "xgboost", "lightgbm")  # a user's class can be pickled with its methods
+_MAX_MODELS, _MAX_UNSAVED = 16, 16
+
+_estimators = hooks.Scope()
+_pipelines = hooks.Scope()  # apart, so that the steps of a pipeline are watched too
+_received = saving.ByIdentity[Received]()  # of estimators, boosters and the boosters' datasets
+_fits = saving.ByIdentity[tuple[int, Transformer]]()  # with their order
+_recent_fits: deque[tuple[int, Transformer]] = deque(maxlen=_MAX_UNSAVED)
+_saved_fits: dict[tuple[Path, Key], tuple[int, Transformer]] = {}
+_models: deque[Model] = deque(maxlen=_MAX_MODELS)
+
+
+def watch_sklearn(base: ModuleType) -> None:
+    def on_subclass(subclass: Any, /, **options: Any) -> None:
+        super(base.BaseEstimator, subclass).__init_subclass__(**options)
+        with suppress(Exception):
+            _watch_class(subclass)
+
+    if "__init_subclass__" not in vars(base.BaseEstimator):
+        base.BaseEstimator.__init_subclass__ = classmethod(on_subclass)
+    _listen()
+
+
+def watch_xgboost(xgboost: ModuleType) -> None:
+    _watch_boosting([xgboost.DMatrix, xgboost.QuantileDMatrix], [xgboost.Booster, xgboost.XGBModel])
+    hooks.after(xgboost, "train", _trained)
+
+
+def watch_lightgbm(lightgbm: ModuleType) -> None:
+    _watch_boosting([lightgbm.Dataset], [lightgbm.Booster])
+    hooks.after(lightgbm, "train", _trained)
+
+
+def watch_catboost(catboost: ModuleType) -> None:
+    _watch_boosting([catboost.Pool], [catboost.CatBoost])
+    for kind in (catboost.CatBoost, *catboost.CatBoost.__subclasses__()):
+        for name in ("fit", "grid_search", "randomized_search"):
+            hooks.method(kind, name, _fitting if name == "fit" else _searching, _estimators)
+
+
+def _watch_boosting(datasets: list[type], models: list[type]) -> None:
+    for kind in datasets:
+        hooks.method(kind, "__init__", _making_dataset, _estimators)
+    for kind in models:
+        hooks.after(kind, "save_model", saving.saved)
+    _listen()
+
+
+@functools.cache
+def _listen() -> None:
+    saving.listeners.append(_saved)
+    session.at_end.append(_complete)
+
+
+def _watch_class(kind: type) -> None:
+    if kind.__module__.partition(".")[0] not in _LIBRARIES:
+        return
+    scope = _pipelines if kind.__name__ == "Pipeline" else _estimators
+    for name in ("fit", "fit_transform"):
+        if name in vars(kind):
+            hooks.method(kind, name, _fitting, scope)
+    if "partial_fit" in vars(kind):
+        hooks.method(kind, "partial_fit", _fitting_part, scope)
+
+
+def _making_dataset(dataset: object, data: Any, label: Any = None, *_: object, **__: object) -> Callable[[], None]:
+    received = _received[dataset] = _sampled(data, label)
+    return functools.partial(_note_categories, dataset, data, received)
+
+
+def _note_categories(owner: Any, data: Any, received: Received) -> None:
+    if hasattr(owner, "get_cat_feature_indices") and not received.categories:
+        for at in owner.get_cat_feature_indices():
+            cells = data.iloc[:, at].unique() if hasattr(data, "iloc") else {row[at] for row in data}
+            received.categories[at] = sorted(set(map(str, cells)))
+
+
+def _trained(booster: object, /, *args: object, **kwargs: object) -> None:
+    _received[booster] = next(filter(None, map(_received.get, (*args, *kwargs.values()))))
+
+
+def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **__: object) -> Callable[[], None]:
+    """The rows are copied before the fit, which may change them."""
+    _received[estimator] = Received()  # an earlier fit no longer counts
+    received = _received.get(X) or _sampled(X, y)
+    return functools.partial(_fitted, estimator, X, received)
+
+
+def _searching(estimator: Any, _: object, /, *args: Any, **kwargs: Any) -> Callable[[], None]:
+    return _fitting(estimator, *args, **kwargs)
+
+
+def _fitting_part(estimator: Any, /, *args: Any, **kwargs: Any) -> Callable[[], None] | None:
+    return None if _received.get(estimator) else _fitting(estimator, *args, **kwargs)
+
+
+def _sampled(x: Any, y: Any) -> Received:
+    if isinstance(x, str):  # a file, which the library reads itself
+        return Received()
+    step = step_for(x)
+    return Received([Sample.of(x, step)], target=None if y is None else Sample.of(y, step))
+
+
+def _fitted(estimator: Any, data: Any, received: Received) -> None:
+    _received[estimator] = received
+    _note_categories(estimator, data, received)
+    if _is_transformer(estimator):
+        kind = type(estimator).__name__
+        classes = estimator.classes_.tolist() if kind in ("LabelEncoder", "LabelBinarizer") else None
+        fit = next(session.order), Transformer(kind, received.training[0], _scale(estimator), classes)
+        _fits[estimator] = fit
+        _recent_fits.append(fit)
+    elif hasattr(estimator, "best_estimator_"):
+        _fitted(estimator.best_estimator_, data, received)
+    elif hasattr(estimator, "get_booster"):
+        _received[estimator.get_booster()] = received
+    elif hasattr(estimator, "booster_"):
+        _received[estimator.booster_] = received
+
+
+def _is_transformer(estimator: object) -> bool:
+    return hasattr(estimator, "transform") and not hasattr(estimator, "predict")
+
+
+def _scale(scaler: Any) -> dict[str, list[float]] | None:
+    """A scaler as (x - mean) / std; None for other transformers."""
+    match type(scaler).__name__:
+        case "StandardScaler":
+            mean = scaler.mean_ if scaler.with_mean else 0
+            std = scaler.scale_ if scaler.with_std else 1
+        case "RobustScaler":
+            mean = scaler.center_ if scaler.with_centering else 0
+            std = scaler.scale_ if scaler.with_scaling else 1
+        case "MinMaxScaler" if not scaler.clip:
+            mean = -scaler.min_ / scaler.scale_
+            std = 1 / scaler.scale_
+        case _:
+            return None
+    zeros = np.zeros(scaler.n_features_in_)
+    return {"mean": (zeros + mean).tolist(), "std": (zeros + std).tolist()}
+
+
+def _saved(part: Any, place_of: Callable[[], Place]) -> None:
+    if fit := _fits.get(part):
+        place = fit[1].place = place_of()
+        _saved_fits[place.path, place.key] = fit
+        return
+    received = _received.get(part)
+    if received is None and type(part).__name__ == "Pipeline":  # put together from fitted steps
+        received = _received.get(part[0])
+    if received is not None and hasattr(part, "predict"):
+        _models.append(Model(place_of(), next(session.order), received, class_count=_class_count(part)))
+
+
+def _class_count(model: Any) -> int | None:
+    classes = getattr(model, "classes_", None)
+    return None if classes is None else len(classes) or None
+
+
+def _complete() -> None:
+    fits = dict([*_recent_fits, *_saved_fits.values()])
+    session.notes.transformers += [fits[order] for order in sorted(fits)]
+    session.notes.models += _models

@@ -1,0 +1,130 @@
+"""Hooks into other libraries. An error in a hook never reaches the program."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import sys
+import threading
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+# Gets the object and the arguments of a call. It can return a function to run after the call.
+Before = Callable[..., Callable[[], object] | None]
+
+_hooked: list[tuple[type, str, object]] = []  # each hooked method's class, name and own original, if it had one
+
+
+class Scope(threading.local):
+    """A group of methods that call each other. Only the outermost call of a thread is watched."""
+
+    is_busy = False
+
+    def wants(self) -> bool:
+        """Whether to watch the call that is about to start."""
+        return True
+
+    def __reduce__(self) -> tuple[type, tuple[()]]:
+        """A program can send a bound method to another process."""
+        return Scope, ()
+
+
+def on_import(watchers: Mapping[str, Callable[[ModuleType], None]]) -> None:
+    """Call each watcher with the module of its name, as soon as that is imported."""
+    sys.meta_path.insert(0, _Finder(watchers))
+    for name in watchers.keys() & sys.modules.keys():
+        watchers[name](sys.modules[name])
+
+
+def after(owner: Any, name: str, note: Callable[..., object]) -> None:
+    """Call `note` with the result and the arguments of each successful call of a function."""
+    original = getattr(owner, name)
+
+    @functools.wraps(original)
+    def watched(*args: Any, **kwargs: Any) -> Any:
+        result = original(*args, **kwargs)
+        with suppress(Exception):
+            note(result, *args, **kwargs)
+        return result
+
+    if isinstance(owner, ModuleType):  # so that pickle finds it
+        watched.__module__ = owner.__name__
+    setattr(owner, name, watched)
+
+
+def method(owner: type, name: str, before: Before, scope: Scope) -> None:
+    """Watch the outermost calls of a method. Other calls, and the class itself, get the original method."""
+    original = inspect.getattr_static(owner, name)
+    if not isinstance(original, _Method):
+        _hooked.append((owner, name, vars(owner).get(name)))
+        setattr(owner, name, _Method(original, before, scope))
+
+
+def restore_methods() -> None:
+    while _hooked:
+        owner, name, original = _hooked.pop()
+        if original is None:
+            delattr(owner, name)
+        else:
+            setattr(owner, name, original)
+
+
+class _Method:
+    """Unlike a wrapper, a descriptor adds no frame to calls that aren't watched. TorchScript saves those frames."""
+
+    def __init__(self, original: Any, before: Before, scope: Scope) -> None:
+        self._original = original
+        self._before = before
+        self._scope = scope
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        bound = self._original.__get__(instance, owner)
+        if self._scope.is_busy or instance is None or not self._scope.wants():
+            return bound
+        watched = functools.partial(_call, self._before, self._scope, instance, bound)
+        watched.__dict__ = {"__wrapped__": bound, "__self__": instance, "__name__": getattr(bound, "__name__", "")}
+        return watched
+
+    def __call__(self, *args: Any, **kwargs: Any) -> Any:
+        """For code that takes the method from the class's dict."""
+        return self._original(*args, **kwargs)
+
+
+def _call(before: Before, scope: Scope, instance: object, bound: Any, /, *args: Any, **kwargs: Any) -> Any:
+    was_busy = scope.is_busy
+    scope.is_busy = True
+    try:
+        try:
+            finish = before(instance, *args, **kwargs)
+        except Exception:
+            finish = None
+        result = bound(*args, **kwargs)
+        if finish:
+            with suppress(Exception):
+                finish()
+        return result
+    finally:
+        scope.is_busy = was_busy
+
+
+class _Finder:
+    def __init__(self, watchers: Mapping[str, Callable[[ModuleType], None]]) -> None:
+        self._watchers = watchers
+        self._searching: set[str] = set()  # another library's finder can call this one back
+
+    def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
+        if name not in self._watchers or name in self._searching:
+            return None
+        self._searching.add(name)
+        try:
+            specs = (finder.find_spec(name, path, target) for finder in sys.meta_path if hasattr(finder, "find_spec"))
+            spec = next(filter(None, specs), None)
+        finally:
+            self._searching.discard(name)
+        if spec is not None:
+            with suppress(AttributeError):  # a folder of the same name has no loader
+                after(spec.loader, "exec_module", lambda _, module: self._watchers[module.__name__](module))
+        return spec

@@ -1,0 +1,66 @@
+"""The notes of this process, and their completion when the program has ended."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import signal
+import sys
+import time
+import warnings
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+
+from polyshare.observer.notes import Notes
+from polyshare.observer.watch import hooks
+
+_MAX_SECONDS = 60
+
+notes = Notes()
+order = itertools.count(1)  # of the program's events; the times of files are too coarse to be repeatable
+at_end: list[Callable[[], None]] = []  # steps that complete the notes, and that a running program would notice
+
+
+class _TooSlow(BaseException):
+    """Passes the handlers that ignore a failed step."""
+
+
+def finish(folder: Path) -> None:
+    """Complete the notes, and write them to a new file in `folder`."""
+    has_failed = hasattr(sys, "last_value")
+    if has_failed or not at_end:
+        return
+    import pickle  # late: most processes have no notes
+
+    with suppress(Exception, _TooSlow), warnings.catch_warnings(action="ignore"):
+        signal.signal(signal.SIGALRM, _give_up)
+        signal.alarm(_MAX_SECONDS)
+        hooks.restore_methods()
+        for step in at_end:
+            with suppress(Exception):
+                step()
+        (folder / f"{time.time_ns()}.notes").write_bytes(pickle.dumps(notes))
+    signal.alarm(0)
+
+
+def watch_pandas(pandas: ModuleType) -> None:
+    """Our reader has to guess the character set of a file that isn't UTF-8, but the program states it."""
+
+    def read(*_: object, encoding: str = "utf-8", **__: object) -> None:
+        if not encoding.lower().startswith("utf"):
+            notes.charsets[:] = [encoding]
+
+    hooks.after(pandas, "read_csv", read)
+
+
+def is_source(file: str | None) -> bool:
+    """Whether a file of Python belongs to the user's source."""
+    return (
+        file is not None and file.endswith(".py") and Path(file).resolve().is_relative_to(os.environ["SM_MODULE_DIR"])
+    )
+
+
+def _give_up(*_: object) -> None:
+    raise _TooSlow

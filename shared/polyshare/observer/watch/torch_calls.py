@@ -1,0 +1,206 @@
+"""Notes the modules of PyTorch that the program calls or saves, and their inputs.
+
+PyTorch's hooks don't serve here. Those of a module are pickled with it. The global ones slow every layer down, and
+change the files of TorchScript.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import cached_property, partial
+from typing import Any
+
+import torch
+from torch.utils import _pytree as pytree
+
+from polyshare.observer.notes import Received
+from polyshare.observer.sample import MAX_WIDTH, Sample, most_rows, positions
+from polyshare.observer.watch import hooks, saving, session
+from polyshare.pickles.torch_weights import marks_of
+
+_MAX_BATCHES = 500  # for the training, and again for the evaluation
+_MAX_TOKEN_ROWS = 512
+_MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
+_MARKED_TENSORS = 4  # at each end of a module
+_LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments that make a module return its loss
+_WRAPPERS = {"DataParallel": "module", "DistributedDataParallel": "module", "OptimizedModule": "_orig_mod"}
+
+
+@dataclass
+class Calls:
+    """The calls of a module for one purpose, with the same arguments apart from their tensors."""
+
+    template: Any  # (args, kwargs), with ... for each tensor
+    names: list[str]
+    dtypes: list[torch.dtype]
+    devices: list[torch.device]
+    shapes: list[list[tuple[int, ...]]] = field(default_factory=list)  # of each call's tensors
+    batches: list[list[Sample]] = field(default_factory=list)
+    rows: int = 0
+
+    def samples(self) -> list[Sample]:
+        """Programs often try a new model on a few made-up rows, so a first batch of another size doesn't count."""
+        batches = self.batches
+        if len(batches) > 1 and len(batches[0][0]) < len(batches[1][0]):
+            batches = batches[1:]
+        return [Sample.joined(samples) for samples in zip(*batches, strict=True)]
+
+
+@dataclass
+class Seen:
+    """The notes about one module."""
+
+    has_weights: bool
+    calls: dict[bool, Calls] = field(default_factory=dict)  # by whether they trained the module
+    counts: list[int] = field(default_factory=lambda: [0, 0])  # of the calls, in the same way
+    tokens: list[tuple[int, ...]] = field(default_factory=list)
+    marks: dict[frozenset[float], int] = field(default_factory=dict)  # of each state that was taken, with its order
+
+    @cached_property
+    def received(self) -> Received:
+        samples = {trains: calls.samples() for trains, calls in self.calls.items()}
+        return Received(samples.get(True, []), samples.get(False, []), tokens=self.tokens)
+
+
+class _Eager(hooks.Scope):
+    def wants(self) -> bool:
+        return not (torch.compiler.is_compiling() or torch.jit.is_tracing())
+
+
+class _Direct(_Eager):
+    """Calls of `forward` in the user's source."""
+
+    def wants(self) -> bool:
+        caller = sys._getframe(2).f_code.co_filename
+        return not _calls.is_busy and not caller.startswith(torch.__path__[0]) and super().wants()
+
+
+seen = saving.ByIdentity[Seen]()
+_kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
+_calls = _Eager()
+_direct = _Direct()
+
+
+def watch() -> None:
+    hooks.method(torch.nn.Module, "__call__", _calling, _calls)
+    hooks.method(torch.nn.Module, "state_dict", note_state, _Eager())
+
+
+def unwrapped(module: torch.nn.Module) -> torch.nn.Module:
+    while inner := _WRAPPERS.get(type(module).__name__):
+        module = getattr(module, inner)
+    return module
+
+
+def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, **__: object) -> None:
+    """Remember the present weights of a module, which the program may save."""
+    if keep_vars or _calls.is_busy:  # for an exporter
+        return
+    module = unwrapped(module)
+    weights = list(module.parameters())
+    trained = [one for one in weights if one.requires_grad] or weights
+    marks = marks_of(trained[:_MARKED_TENSORS] + trained[-_MARKED_TENSORS:])
+    notes = seen.get(module) or _new(module)
+    notes.marks[marks] = next(session.order)
+    if notes.has_weights:
+        _keep(module)
+
+
+def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
+    if not _direct.is_busy:
+        _note_call(module, *args, **kwargs)
+
+
+def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
+    module = unwrapped(module)
+    notes = seen.get(module) or _new(module)
+    trains = module.training and torch.is_grad_enabled()
+    if not notes.has_weights or notes.counts[trains] == _MAX_BATCHES:
+        return
+    notes.counts[trains] += 1
+    template, named = _arguments(module, args, kwargs)
+    tensors = list(named.values())
+    if not tensors or any(type(one).__module__.startswith("torch._") for one in tensors):  # fake ones of an exporter
+        return
+    first = Calls(template, list(named), [one.dtype for one in tensors], [one.device for one in tensors])
+    calls = notes.calls.setdefault(trains, first)
+    if calls.names == first.names:
+        with torch.no_grad():
+            _add(calls, tensors)
+            _add_tokens(notes, named)
+
+
+def _new(module: torch.nn.Module) -> Seen:
+    is_keras = hasattr(module, "trainable_weights")
+    notes = seen[module] = Seen(has_weights=not is_keras and next(module.parameters(), None) is not None)
+    if notes.has_weights:
+        _keep(module)
+        _watch_direct_caller()
+    return notes
+
+
+def _keep(module: torch.nn.Module) -> None:
+    if any(module is kept for kept, _ in _kept):
+        return
+    while len(_kept) > _MAX_KEPT or sum(size for _, size in _kept) > _MAX_KEPT_BYTES:
+        del _kept[0]
+    ready = (one for one in module.parameters() if not torch.nn.parameter.is_lazy(one))
+    _kept.append((module, sum(one.nbytes for one in ready)))
+
+
+def _watch_direct_caller() -> None:
+    """If the program calls model.forward(x), its layers seem to be the models. Then watch that `forward` too."""
+    frame = inspect.currentframe()
+    while frame := frame and frame.f_back:
+        if frame.f_code.co_name == "forward" and isinstance(owner := frame.f_locals.get("self"), torch.nn.Module):
+            hooks.method(type(owner), "forward", _note_call, _direct)
+
+
+def _arguments(module: torch.nn.Module, args: Any, kwargs: Any) -> tuple[Any, dict[str, torch.Tensor]]:
+    """The template of a call without its labels, and its tensors by name."""
+    parameters = list(inspect.signature(type(module).forward).parameters.values())[1:]
+    required = {one.name for one in parameters if one.default is one.empty}
+    names = [one.name for one in parameters if one.kind is one.POSITIONAL_OR_KEYWORD]
+    names += [f"input_{at}" for at in range(len(names), len(args))]
+    tensors: dict[str, torch.Tensor] = {}
+
+    def slot(name: str, path: Any, leaf: object) -> object:
+        if isinstance(leaf, torch.Tensor) and leaf.ndim:
+            tensors["_".join([name, *(str(key).strip(".[]'") for key in path)])] = leaf
+            return ...
+        is_option = not path and isinstance(leaf, int | float | str)
+        return leaf if is_option else None  # other values can be the dataset's
+
+    def template(name: str, value: object) -> object:
+        if name in _LABELS and name not in required:
+            return None
+        return pytree.tree_map_with_path(partial(slot, name), dict(value) if isinstance(value, Mapping) else value)
+
+    return (list(map(template, names, args)), {name: template(name, kwargs[name]) for name in kwargs}), tensors
+
+
+def _add(calls: Calls, tensors: list[torch.Tensor]) -> None:
+    calls.shapes.append([tuple(one.shape) for one in tensors])
+    room = min(most_rows(one[0].numel()) for one in tensors) - calls.rows
+    if room > 0:
+        calls.batches.append([_sample(one[:room]) for one in tensors])
+        calls.rows += len(tensors[0])
+
+
+def _sample(batch: torch.Tensor) -> Sample:
+    flat = batch.detach().reshape(len(batch), -1)
+    if flat.shape[1] > MAX_WIDTH:
+        flat = flat[:, positions(flat.shape[1])]
+    if flat.dtype == torch.bfloat16:
+        flat = flat.float()
+    return Sample(flat.to("cpu", copy=True).numpy(), tuple(batch.shape[1:]))
+
+
+def _add_tokens(notes: Seen, named: dict[str, torch.Tensor]) -> None:
+    if "input_ids" in named and len(notes.tokens) < _MAX_TOKEN_ROWS:
+        ids = named["input_ids"]
+        masks = named.get("attention_mask", torch.ones_like(ids)).bool()
+        notes.tokens += [tuple(row[mask].tolist()) for row, mask in zip(ids, masks, strict=True)]

@@ -1,0 +1,179 @@
+"""When the program has ended, finds the module behind each file of PyTorch that it has left."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+import time
+import zipfile
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import torch
+
+from polyshare.observer.notes import Model, Place, Received, stamp
+from polyshare.observer.watch import hooks, session, skeleton, torch_calls, torch_modules
+from polyshare.observer.watch.torch_modules import Called, Undescribed
+from polyshare.pickles import torch_weights
+from polyshare.pickles.nested import walk
+
+_MAX_FILES = 32
+_CONFIGURATIONS = ("config.json", "adapter_config.json")
+_PRETRAINED_WEIGHTS = re.compile(r"(pytorch_|adapter_)?model(-\d+-of-\d+)?\.(safetensors|bin)")
+
+_onnx_files: list[tuple[Place, torch.nn.Module]] = []  # only the newest
+
+
+def watch_torch(_: ModuleType) -> None:
+    torch_calls.watch()
+    hooks.after(torch, "save", _saved)
+    session.at_end.append(partial(_complete, time.time()))
+
+
+def watch_onnx(onnx: ModuleType) -> None:
+    hooks.after(onnx, "export", _exported)
+
+
+def _saved(_: object, obj: object, *__: object, **___: object) -> None:
+    for _, part in walk(obj):
+        if isinstance(part, torch.nn.Module):
+            torch_calls.note_state(part)
+
+
+def _exported(_: object, model: torch.nn.Module, args: object, f: str, *__: object, **___: object) -> None:
+    path = Path(f).resolve()
+    _onnx_files[:] = [(Place(path, stamp(path)), torch_calls.unwrapped(model))]
+
+
+def _complete(started: float) -> None:
+    if not any(notes.has_weights for _, notes in torch_calls.seen.items()):
+        return
+    torch.set_grad_enabled(False)
+    for place, module in _onnx_files:
+        with suppress(Exception):
+            session.notes.models.append(_model(place, 0, torch_modules.called(module)))
+    described: dict[object, Model] = {}
+    for path in _files(started):
+        with suppress(Exception):  # another kind of file
+            session.notes.models += _models_in(path, described)
+
+
+def _files(started: float) -> list[Path]:
+    """The new files that can have weights. Of very many, those that are named best, and the newest."""
+    roots = [Path(os.environ[name]) for name in ("SM_MODEL_DIR", "SM_MODULE_DIR")]
+    new = [path for root in roots for path in root.rglob("*") if path.is_file() and path.stat().st_mtime >= started]
+    found = [path for path in new if path.suffix == ".safetensors" or _members(path) & {"data.pkl", "archive_format"}]
+    found.sort(key=lambda path: ("best" in path.name.lower(), path.stat().st_mtime))
+    return sorted(found[-_MAX_FILES:])
+
+
+def _members(path: Path) -> set[str]:
+    with suppress(OSError, zipfile.BadZipFile), path.open("rb") as file:
+        if file.read(2) == b"PK":
+            return {name.rpartition("/")[2] for name in zipfile.ZipFile(file).namelist()}
+    return set()
+
+
+def _models_in(path: Path, described: dict[object, Model]) -> list[Model]:
+    if _is_pretrained(path.parent):
+        return [_of_folder(path.parent)] if _PRETRAINED_WEIGHTS.fullmatch(path.name) else []
+    place = Place(path, stamp(path))
+    members = _members(path)
+    if "constants.pkl" in members:
+        return [_of_program(place, torch.jit.load(path))]
+    if "archive_format" in members:
+        program = torch.export.load(path)
+        return [_of_program(place, program.module(), rows=len(program.example_inputs[0][0]))]
+    return list(_of_weights(place, described))
+
+
+def _is_pretrained(folder: Path) -> bool:
+    texts = (path.read_text("utf-8") for name in _CONFIGURATIONS for path in folder.glob(name))
+    return any('"transformers_version"' in text or '"peft_type"' in text for text in texts)
+
+
+def _of_folder(folder: Path) -> Model:
+    """A folder of transformers describes itself, apart from the classes of an adapter."""
+    module, notes = max(torch_calls.seen.items(), key=lambda item: len(item[1].tokens))
+    model = Model(Place(folder, b""), 0, Received(tokens=notes.tokens), is_network=True)
+    if step := re.fullmatch(r"checkpoint-(\d+)", folder.name):
+        model.order = int(step[1])
+        states = [json.loads(path.read_bytes()) for path in folder.parent.glob("*/trainer_state.json")]
+        newest: dict[str, Any] = max(states, key=lambda state: state["global_step"], default={})
+        model.is_best = Path(newest.get("best_model_checkpoint") or "").name == folder.name
+    else:  # the program's own save outranks the trainer's checkpoints
+        model.order = sys.maxsize
+        model.is_best = True
+    if (folder / "adapter_config.json").is_file():
+        config = next(one.config for one in module.modules() if hasattr(getattr(one, "config", None), "id2label"))
+        model.signature["classes"] = [str(config.id2label[at]) for at in sorted(config.id2label)]
+        model.signature["config"] = {name: getattr(config, name, None) for name in ("problem_type", "pad_token_id")}
+    return model
+
+
+def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
+    """TorchScript and exported programs can contain further steps. They count as a module if they answer like it."""
+    state = program.state_dict()
+    with suppress(Exception):
+        module, order = torch_modules.owner(state)
+        called = torch_modules.called(module)
+        torch_modules.load(called.module, state)
+        example = called.example(rows)
+        if isinstance(program, torch.jit.ScriptModule):
+            program.eval()
+        torch.testing.assert_close(torch_modules.tensors_in(program(*example)), called.run(example))
+        model = _model(place, order, called)
+        model.signature["inputs"] = called.inputs()
+        return model
+    return Model(place, 0, Received(), is_network=True)
+
+
+def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]:
+    """The models in a file of weights. The checkpoints of one module share their description."""
+    content = torch_weights.read(place.path)
+    for key, state in torch_weights.states(content).items():
+        try:
+            module, order = torch_modules.owner(state)
+        except Undescribed:  # such as the state of an optimiser
+            continue
+        kind = (module, tuple(state))
+        own_place = replace(place, key=key)
+        if kind not in described:
+            described[kind] = _with_skeleton(own_place, module, state)
+        yield replace(described[kind], place=own_place, order=order, is_best=_is_best(content, place.path))
+
+
+def _with_skeleton(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:
+    try:
+        called = torch_modules.called(module)
+        model = _model(place, 0, called)
+        model.signature["inputs"] = called.inputs()
+        model.signature["class"] = type(module).__name__
+        model.skeleton = skeleton.of(called, state)
+    except Exception as error:
+        cause = str(error) if isinstance(error, Undescribed) else f"{type(error).__name__}: {error}"
+        return Model(place, 0, Received(), is_network=True, problem=cause[:500])
+    return model
+
+
+def _model(place: Place, order: int, called: Called) -> Model:
+    model = Model(place, order, called.notes.received, is_network=True)
+    answers = called.run(called.example())
+    if len(answers) == 1 and answers[0].ndim == 2:
+        model.class_count = answers[0].shape[1]
+    return model
+
+
+def _is_best(content: Any, path: Path) -> bool:
+    """Whether a checkpoint of Lightning was the best one when it was written."""
+    with suppress(AttributeError, KeyError, TypeError):
+        monitors = [one for one in content["callbacks"].values() if one.get("monitor")]
+        return any(Path(one["best_model_path"]).name == path.name for one in monitors)
+    return False

@@ -1,0 +1,148 @@
+"""Finds the module that some saved weights belong to, and the way to call it. This runs after the program's end."""
+
+from __future__ import annotations
+
+import math
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+from torch.utils import _pytree as pytree
+
+from polyshare.observer.watch import torch_calls
+from polyshare.observer.watch.torch_calls import Calls, Seen
+from polyshare.pickles.torch_weights import State, marks_of
+
+
+class Undescribed(Exception):
+    """A module can't be described. The message is for the user."""
+
+
+@dataclass(frozen=True)
+class Called:
+    """A module, and the notes that show its inputs."""
+
+    module: torch.nn.Module
+    notes: Seen
+
+    @property
+    def calls(self) -> Calls:
+        """Those of the evaluation, unless they lack the axis of the batch."""
+        both = [self.notes.calls[trains] for trains in sorted(self.notes.calls)]
+        return max(both, key=lambda calls: len(calls.shapes[0][0]))
+
+    def inputs(self) -> list[dict[str, Any]]:
+        """The inputs as in signature.json. Axes whose sizes have varied together share a name."""
+        ranks = list(map(len, self.calls.shapes[0]))
+        shapes = [one for calls in self.notes.calls.values() for one in calls.shapes if list(map(len, one)) == ranks]
+        free: dict[tuple[int, ...], str] = {}
+        found = []
+        for at, (name, dtype) in enumerate(zip(self.calls.names, self.calls.dtypes, strict=True)):
+            one: dict[str, Any] = {"name": name, "dtype": str(dtype).removeprefix("torch."), "shape": [None]}
+            for sizes in zip(*(call[at][1:] for call in shapes), strict=True):
+                different = sorted(set(sizes))
+                if len(different) == 1:
+                    one["shape"].append(sizes[0])
+                    continue
+                axis = free.setdefault(sizes, f"size_{len(free)}")
+                one["shape"].append(axis)
+                one.setdefault("sizes", {})[axis] = [different[len(different) // 2], different[0], different[-1]]
+            found.append(one)
+        return found
+
+    def example(self, rows: int = 2) -> list[torch.Tensor]:
+        """Made-up inputs. Integers are 1, because 0 may be padding."""
+        found = []
+        for shape, dtype, device in zip(self.calls.shapes[0], self.calls.dtypes, self.calls.devices, strict=True):
+            count = rows * math.prod(shape[1:])
+            numbers = torch.linspace(0.1, 1, count) if dtype.is_floating_point else torch.ones(count)
+            found.append(numbers.reshape(rows, *shape[1:]).to(device, dtype))
+        return found
+
+    def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
+        waiting = (one.clone() for one in inputs)
+        args, kwargs = pytree.tree_map(lambda leaf: next(waiting) if leaf is ... else leaf, self.calls.template)
+        self.module.eval()
+        return tensors_in(self.module(*args, **kwargs))
+
+
+def tensors_in(values: object) -> list[torch.Tensor]:
+    return [leaf for leaf in pytree.tree_leaves(values) if isinstance(leaf, torch.Tensor) and leaf.ndim]
+
+
+def owner(state: State) -> tuple[torch.nn.Module, int]:
+    """The module that had these weights, and when they were taken. Raises Undescribed."""
+    fitting = [(module, notes) for module, notes in _known() if names_in(module, state)]
+    marks = marks_of(state.values()) if fitting else frozenset()
+    taken = [(module, order) for module, notes in fitting for own, order in notes.marks.items() if own <= marks]
+    if taken:
+        return max(taken, key=lambda pair: pair[1])
+    for module, _ in fitting:
+        if len(fitting) == 1 or marks_of(module.parameters()) <= marks:
+            return module, 0
+    raise Undescribed
+
+
+def names_in(module: torch.nn.Module, state: State) -> dict[str, str]:
+    """For each of a module's tensors in `state`, its name there; empty if the state is not of such a module.
+
+    The names in the state can have a common prefix, and the state can lack frozen weights.
+    """
+    own = module.state_dict(keep_vars=True)
+    first = next(iter(state))
+    for prefix in (first.removesuffix(name) for name in own if first.endswith(name)):
+        names = {saved.removeprefix(prefix): saved for saved in state}
+        if all(name in own and own[name].shape == state[saved].shape for name, saved in names.items()):
+            covered = {id(own[name]) for name in names}
+            if all(id(one) in covered for one in module.parameters() if one.requires_grad):
+                return names
+    return {}
+
+
+def load(module: torch.nn.Module, state: State) -> dict[int, str]:
+    """Give a module the saved weights. Returns the name in `state` for the id of each of its tensors."""
+    whole = next(outer for outer, _ in _known() if module in outer.modules() and names_in(outer, state))
+    own = whole.state_dict(keep_vars=True)
+    names = names_in(whole, state)
+    with torch.inference_mode():
+        for name, saved in names.items():
+            own[name].copy_(state[saved])
+    return {id(own[name]): saved for name, saved in names.items()}
+
+
+def called(module: torch.nn.Module) -> Called:
+    """How to call a module. If the program never did, a copy, a part or a wrapper can show it. Raises Undescribed."""
+    others = [Called(other, notes) for other, notes in _known() if notes.calls]
+    for other in others:
+        if other.module is module:
+            return other
+    for other in others:
+        if type(other.module) is type(module) and repr(other.module) == repr(module):
+            return Called(module, other.notes)
+    for other in others:
+        borrowed = Called(module, other.notes)
+        if _passes_on(borrowed, other.module) or _passes_on(other, module):
+            return borrowed
+    for other in others:  # such as the network of a LightningModule without `forward`
+        if set(other.module.parameters()) == set(module.parameters()):
+            return other
+    raise Undescribed(f"the program never called {type(module).__name__} as a whole, so its inputs are unknown")
+
+
+def _known() -> list[tuple[torch.nn.Module, Seen]]:
+    return [(module, notes) for module, notes in torch_calls.seen.items() if notes.has_weights]
+
+
+def _passes_on(outer: Called, inner: torch.nn.Module) -> bool:
+    """Whether a module passes its inputs unchanged to one of its parts."""
+    if inner not in outer.module.modules():
+        return False
+    passed = []
+    example = outer.example()
+    hook = inner.register_forward_pre_hook(lambda _, *given: passed.append(tensors_in(given)), with_kwargs=True)
+    with hook, suppress(Exception):
+        outer.run(example)
+        torch.testing.assert_close(passed[0], example)
+        return True
+    return False

@@ -1,0 +1,52 @@
+"""Runs each training program in a fork of this process, so that its framework is imported only once.
+
+`fork_server.py PROGRAMS observed|plain MODULE…` reads a job's folder from each line, and answers with the exit code.
+"""
+
+import importlib
+import os
+import runpy
+import sys
+import traceback
+from pathlib import Path
+
+
+def train(root, is_observed):
+    os.environ.update(SM_MODEL_DIR=f"{root}/model", SM_MODULE_DIR=f"{root}/code", SM_INPUT_DIR=f"{root}/input")
+    os.environ.update(SM_CHANNELS='["train"]', SM_CHANNEL_TRAIN=f"{root}/input/data/train")
+    os.chdir(root / "code")
+    main = sys.modules["__main__"] = type(sys)("__main__")
+    exec(compile(Path("train.py").read_text(), "train.py", "exec"), vars(main))
+    if is_observed:
+        from polyshare.observer.watch import session
+
+        session.finish(root)
+        sys.argv[1:] = [str(root)]
+        runpy.run_module("polyshare.observer", run_name="__main__")
+
+
+def serve(programs, mode, *modules):
+    sys.path[0] = programs
+    if mode == "observed":
+        importlib.import_module("polyshare.observer").start(os.devnull)
+        modules += ("polyshare.observer.check.description",)
+    for name in modules:
+        importlib.import_module(name)
+    for line in sys.stdin:
+        if child := os.fork():
+            print(os.waitpid(child, 0)[1], flush=True)
+            continue
+        root = Path(line.strip())
+        with (root / "log").open("w") as log:
+            os.dup2(log.fileno(), 1)
+            os.dup2(log.fileno(), 2)
+        try:
+            train(root, mode == "observed")
+        except BaseException:
+            traceback.print_exc()
+            os._exit(1)
+        os._exit(0)
+
+
+if __name__ == "__main__":
+    serve(*sys.argv[1:])

@@ -1,0 +1,170 @@
+"""A user's program gives a translation with the program's own answers, or one that refuses raw data."""
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from polyshare.inference import Refused
+from polyshare.inference.evaluation.failure import Failure
+from polyshare.translation.pipeline import TranslationFailed
+from tests.programs import generated as ways
+from tests.programs.generated import cases
+from tests.programs.trainings import Trainings
+from tests.support.predictions.doors import Doors, Refusal
+
+pytestmark = pytest.mark.slow
+
+FOR_BOOSTING = {name: ways.SKLEARN_PREPARES[name] for name in ("frame", "scaler", "pandas")}
+PROGRAMS = [
+    *cases("sklearn", ways.SKLEARN, ways.SKLEARN_PREPARES, ways.SKLEARN_SAVES),
+    *cases("boosting", ways.SKLEARN, FOR_BOOSTING, ways.BOOSTING_SAVES),
+    *cases("torch", ways.TORCH, ways.TORCH_PREPARES, ways.TORCH_SAVES),
+    *cases("tensorflow", ways.KERAS, ways.KERAS_PREPARES, ways.KERAS_SAVES, in_ci=False),
+]
+
+
+@pytest.fixture(scope="module")
+def trainings():
+    with Trainings() as started:
+        yield started
+
+
+def sklearn_program(prepare, save="joblib"):
+    return ways.SKLEARN.format(prepare=ways.SKLEARN_PREPARES[prepare][1], save=ways.SKLEARN_SAVES[save])
+
+
+def torch_program(prepare="table", save="state dict"):
+    return ways.TORCH.format(prepare=ways.TORCH_PREPARES[prepare][1], save=ways.TORCH_SAVES.get(save, save))
+
+
+def check_own_answers(answers, own):
+    values = next(one for one in answers.outputs.values() if one.dtype.kind == "f")
+    np.testing.assert_allclose(values, own["values"], atol=1e-3)
+    if "labels" in own:
+        assert answers.outputs["label"].tolist() == own["labels"].tolist()
+
+
+@pytest.mark.parametrize(("environment", "program", "takes"), PROGRAMS)
+def test_program_goes_the_whole_way(trainings, tmp_path, environment, program, takes):
+    trained = trainings.train(environment, program, tmp_path)
+    predictor, made = trainings.translate(trained)
+    assert predictor.preprocessing == made.metadata["preprocessing"] == takes, made.metadata["notes"]
+    if takes == "raw":
+        answers = predictor.predict(trained.data)
+        assert not [line for line in answers.notices if line.startswith("warning")]
+    else:
+        raw = trained.data
+        if predictor.takes == "tensors":
+            raw = pd.read_csv(trained.data / "kilns.csv")[["minutes", "heat"]].to_numpy()
+        with pytest.raises(Refused, match=r"raw.*takes prepared values|missing values.*takes prepared values"):
+            predictor.predict(raw)
+        answers = predictor.predict(trained.own["x"])
+        assert any("takes prepared values" in line for line in answers.notices)
+    check_own_answers(answers, trained.own)
+
+
+@pytest.mark.parametrize(
+    ("environment", "program"),
+    [
+        *(("sklearn", sklearn_program("chain", save)) for save in ("joblib", "tuple")),
+        *(("torch", torch_program("crop", save)) for save in ("checkpoint", "whole module", "traced")),
+    ],
+    ids=["joblib", "pickle", "checkpoint", "whole module", "traced"],
+)
+def test_observing_changes_no_byte_and_is_repeatable(trainings, tmp_path, environment, program):
+    plain = trainings.train(environment, program, tmp_path, "plain").files()
+    observed, again = (trainings.train(environment, program, tmp_path).files() for _ in range(2))
+    assert plain.items() < observed.items()
+    assert observed == again
+
+
+def test_no_row_reaches_the_model(trainings, tmp_path):
+    trained = trainings.train("torch", torch_program(), tmp_path)
+    published = b"".join(trained.files().values())
+    assert "skeleton" in trained.observed[0]["signature"]
+    for row in trained.own["x"]:
+        assert row.tobytes() not in published
+        assert f"{row[1]:.3f}".encode() not in published
+
+
+def test_module_that_reads_its_training_data_is_not_published(trainings, tmp_path):
+    program = torch_program().replace("x.flatten(1)", "x - self.rows.mean(0)")
+    trained = trainings.train("torch", program, tmp_path)
+    assert trained.own["x"][0].tobytes() not in b"".join(trained.files().values())
+    with pytest.raises(TranslationFailed, match="its forward reads the training data"):
+        trainings.translate(trained)
+
+
+def test_direct_calls_of_forward_with_several_inputs(trainings, tmp_path):
+    program = torch_program().replace("(self, x):", "(self, x, more, factor=1, labels=None):")
+    program = program.replace("x.flatten(1)", "x * factor + more['shift']")
+    program = program.replace("net(batch)", "net.forward(batch, dict(shift=-batch), factor=2, labels=y)")
+    trained = trainings.train("torch", program.replace("(net)(x)", "(net)(x, dict(shift=-x), 2)"), tmp_path)
+    predictor, _ = trainings.translate(trained)
+    check_own_answers(predictor.predict({"x": trained.own["x"], "more_shift": -trained.own["x"]}), trained.own)
+
+
+def test_wrapper_that_is_never_called_as_in_lightning(trainings, tmp_path):
+    save = "torch.save(dict(state_dict=nn.ModuleDict(dict(model=net)).state_dict()), out + '/epoch=0.ckpt')"
+    trained = trainings.train("torch", torch_program(save=save), tmp_path)
+    check_own_answers(trainings.translate(trained)[0].predict(trained.data), trained.own)
+
+
+def test_export_with_further_steps_does_not_count_as_the_observed_module(trainings, tmp_path):
+    save = "torch.jit.trace(nn.Sequential(T.Normalize(0.5, 0.2), net), x).save(out + '/net.pt')"
+    (model,) = trainings.train("torch", torch_program("crop", save), tmp_path).observed
+    assert model["preprocessing"]["takes"] == "unknown"
+    assert "image" not in model["signature"]
+
+
+def test_another_checkpoint_can_be_chosen_and_arrays_need_the_steps(trainings, tmp_path):
+    trained = trainings.train("torch", torch_program("crop", "best"), tmp_path)
+    predictor, _ = trainings.translate(trained, file="last.pt")
+    assert not np.allclose(predictor.predict(trained.own["x"]).outputs["output"], trained.own["values"], atol=1e-3)
+    for highest in (1, 255):
+        with pytest.raises(Refused, match="Pass images"):
+            predictor.predict(np.linspace(0, highest, 1200).reshape(1, 3, 20, 20))
+
+
+def test_users_description_wins_and_gives_a_network_a_scaler_and_classes(trainings, tmp_path):
+    trained = trainings.train("torch", torch_program("scaled table"), tmp_path)
+    raw = pd.read_csv(trained.data / "kilns.csv")[["minutes", "heat"]]
+    steps = [{"mean": raw.mean().tolist(), "std": raw.std().tolist()}]
+    predictor, _ = trainings.translate(trained, signature={"columns": [*raw], "steps": steps, "classes": [*"abc"]})
+    assert predictor.preprocessing == "unknown"
+    own = {**trained.own, "labels": np.array([*"abc"])[trained.own["values"].argmax(1)]}
+    check_own_answers(predictor.predict(trained.data), own)
+
+
+def test_scaler_that_is_left_out_is_always_reported(trainings, tmp_path):
+    trained = trainings.train("sklearn", sklearn_program("scaler"), tmp_path)
+    assert trainings.translate(trained, trained_by=None)[0].preprocessing == "unknown"
+    assert trainings.translate(trained, signature={"steps": []})[0].preprocessing == "prepared"
+    trained = trainings.train("sklearn", sklearn_program("scaler"), tmp_path, "plain")
+    predictor, made = trainings.translate(trained, trained_by=None, file="model.joblib")
+    assert "step1.joblib" in made.metadata["notes"]
+    assert "step1.joblib" in predictor.predict([[40.0, 900.0]]).notices[-1]
+
+
+def test_scaled_target_is_reported(trainings, tmp_path):
+    fit = "from sklearn.linear_model import Ridge; joblib.dump(Ridge().fit(X, np.log(df.salt)), out + '/model.pkl')"
+    (model,) = trainings.train("sklearn", ways.SKLEARN.format(prepare="", save=fit), tmp_path).observed
+    assert "own units" in model["preprocessing"]["warnings"][0]
+
+
+def test_every_door_refuses_a_raw_row(trainings, tmp_path):
+    predictor, made = trainings.translate(trainings.train("sklearn", sklearn_program("pandas"), tmp_path))
+    doors = Doors(made.model.parent)
+    row = pd.DataFrame({"heat": [900.0], "minutes": [40.0]})
+    text = row.to_csv(index=False).encode()
+    for door, *arguments in (
+        (doors.python, row),
+        (doors.mlflow, row),
+        (doors.run, "new.csv", text),
+        (doors.serve, "new.csv", text),
+        (doors.open_inference, {name: cells.to_numpy() for name, cells in row.items()}),
+        (doors.evaluate, {"test.csv": b"heat,minutes,state\n" + b"900,40,1\n910,41,2\n" * 20}),
+    ):
+        with pytest.raises((Refusal, Failure), match=r"has raw values.*make_pipeline"):
+            door(*arguments)
+    assert len(predictor.predict(row, {"prepared": "true"})) == 1
