@@ -30,7 +30,7 @@ def check_operators(model: ModelProto, converter: str) -> None:
         for graph in graphs(model.graph)
         for node in graph.node
         if node.domain not in ("", "ai.onnx.ml") or not _known(node, versions)
-    }
+    } - {"com.microsoft.Tokenizer"}  # the gate admits it
     if unknown:
         raise harness.Unsupported(
             f"{converter} has no ONNX form of {', '.join(sorted(unknown))[:500]}: build the model of other operations"
@@ -169,7 +169,7 @@ def _hinted(inputs: list[dict[str, Any]], model: ModelProto, stated: list[Any]) 
         if one["name"] in words:
             one["categories"] = words[one["name"]]
         hints = by_name.get(one["name"], {})
-        one.update({key: hints[key] for key in ("between", "range", "categories", "columns") if hints.get(key)})
+        one.update({key: hints[key] for key in ("between", "range", "categories", "columns", "text") if hints.get(key)})
     return inputs
 
 
