@@ -13,12 +13,15 @@ os.environ.update(TF_ENABLE_ONEDNN_OPTS="0", TF_CPP_MIN_LOG_LEVEL="3", KERAS_BAC
 
 import graph
 import harness
+import keras
 import keras_file
 import numpy as np
 import onnx
+import onnx_nodes
 import purity
 import tensorflow as tf
 import tf2onnx
+from preprocessing_layers import Substitutes
 
 _TEXT = ("RegexFullMatch", "RegexReplace", "StaticRegexReplace", "Substr", "UnicodeDecode", "UnicodeTranscode")
 
@@ -27,34 +30,48 @@ tf.config.threading.set_inter_op_parallelism_threads(1)
 
 
 @dataclass(frozen=True)
-class Loaded:
-    """A model. `call` maps the inputs' arrays to the outputs', both in order.
+class Converted:
+    model: onnx.ModelProto
+    limits: list[str]  # sentences for the certificate
+    hints: dict[str, dict[str, Any]]  # for generating values, by input
 
-    `convert` takes an opset, and returns the ONNX model and sentences for the certificate.
-    """
+
+@dataclass(frozen=True)
+class Loaded:
+    """A model. `call` maps the inputs' arrays to the outputs', both in order. `convert` takes an opset."""
 
     kind: str
     loaded_by: str
     inputs: list[dict[str, Any]]  # name, dtype, shape; None is a free size
     outputs: list[str]
     call: Callable[[list[np.ndarray]], list[np.ndarray]]
-    convert: Callable[[int], tuple[onnx.ModelProto, list[str]]]
+    convert: Callable[[int], Converted]
 
 
-def load(path: Path) -> Loaded:
-    """The model in `path`: a SavedModel folder, a Keras file or a TFLite file. Raises harness.Unsupported."""
+def load(path: Path, stated: Sequence[dict[str, Any]]) -> Loaded:
+    """The model in `path`: a SavedModel folder, a Keras file or a TFLite file. Raises harness.Unsupported.
+
+    The `stated` inputs apply to a Keras model that does not know its own.
+    """
     if path.is_dir():
         return _saved_model(path)
     with path.open("rb") as file:
         head = file.read(8)
     if head[4:8] == b"TFL3":
         return _lite(path)
-    return _keras(path)
+    opened = keras_file.open_model(path, stated)
+    return _from_function(opened.call, _with_free_batch(opened), opened.outputs, opened.kind, "keras, safe mode")
 
 
-def _keras(path: Path) -> Loaded:
-    opened = keras_file.open_model(path)
-    return _from_function(opened.call, opened.inputs, opened.outputs, opened.kind, "keras, safe mode")
+def _with_free_batch(opened: keras_file.KerasModel) -> list[dict[str, Any]]:
+    """A Sequential without an Input records the size of its first batch, but it takes batches of any size."""
+    if not isinstance(opened.model, keras.Sequential) or _has_state(opened.model):
+        return opened.inputs
+    return [{**one, "shape": [None, *one["shape"][1:]]} for one in opened.inputs]
+
+
+def _has_state(layer: Any) -> bool:
+    return getattr(layer, "stateful", False) or any(map(_has_state, getattr(layer, "layers", [])))
 
 
 def _saved_model(path: Path) -> Loaded:
@@ -91,20 +108,25 @@ def _from_function(
 ) -> Loaded:
     specs = [tf.TensorSpec(one["shape"], one["dtype"], name=f"input_{i}") for i, one in enumerate(inputs)]
 
-    @tf.function(input_signature=specs)
-    def function(*values: Any) -> dict[str, Any]:
+    def named(*values: Any) -> dict[str, Any]:
         return {f"output_{i}": tf.identity(answer) for i, answer in enumerate(call(values))}
+
+    function = tf.function(named, input_signature=specs)
 
     def native(arrays: list[np.ndarray]) -> list[np.ndarray]:
         answers = function(*[tf.constant(array, one.dtype) for array, one in zip(arrays, specs, strict=True)])
         return [answers[f"output_{i}"].numpy() for i in range(len(outputs))]
 
-    def convert(opset: int) -> tuple[onnx.ModelProto, list[str]]:
-        limits = _check(function.get_concrete_function().graph)
-        model = _converted(function, opset)
+    def convert(opset: int) -> Converted:
+        substitutes = Substitutes(opset)
+        with substitutes.installed():
+            concrete = tf.function(named, input_signature=specs).get_concrete_function()
+        limits = _check(concrete.graph)
+        model = _converted(concrete, opset)
+        onnx_nodes.restore(model)
         names = {f"input_{i}": one["name"] for i, one in enumerate(inputs)}
         graph.rename(model, names, {f"output_{i}": name for i, name in enumerate(outputs)})
-        return model, limits
+        return Converted(model, limits, {name: substitutes.hints.get(traced, {}) for traced, name in names.items()})
 
     return Loaded(kind, loaded_by, inputs, outputs, native, convert)
 
@@ -118,16 +140,15 @@ def _check(graph: Any) -> list[str]:
     if text:
         raise harness.Unsupported(
             f"the model splits or changes text ({', '.join(text)}), which TensorFlow does unlike any ONNX operator: "
-            "export the part of the model after its text layer (TextVectorization), whose input are token numbers"
+            "use Keras's TextVectorization or StringLookup for texts, and save the model as a .keras file"
         )
     if any(one.startswith("Assign") for one in found):
         return [purity.MEMORY.format("its variables")]
     return []
 
 
-def _converted(function: Any, opset: int) -> onnx.ModelProto:
+def _converted(concrete: Any, opset: int) -> onnx.ModelProto:
     """As tf2onnx.convert.from_function, which loses StringLookup's tables and makes inputs of captured constants."""
-    concrete = function.get_concrete_function()
     inputs = [one.name for one in concrete.inputs if one.dtype != tf.resource]
     outputs = [one.name for one in concrete.outputs]
     captured = {inner.op.name: outer for outer, inner in concrete.graph.captures if outer.dtype != tf.resource}
@@ -144,6 +165,7 @@ def _converted(function: Any, opset: int) -> onnx.ModelProto:
         return tf2onnx.convert._convert_common(
             frozen,
             name=concrete.name,
+            custom_op_handlers=onnx_nodes.HANDLERS,
             continue_on_error=True,
             opset=opset,
             input_names=[name for name in inputs if name.partition(":")[0] not in captured],
@@ -181,7 +203,7 @@ def _lite(path: Path) -> Loaded:
         interpreter.invoke()
         return [interpreter.get_tensor(one["index"]) for one in output_details]
 
-    def convert(opset: int) -> tuple[onnx.ModelProto, list[str]]:
+    def convert(opset: int) -> Converted:
         _refuse_hybrid(interpreter)
         inputs_before, outputs_before = (
             [one["name"] for one in details] for details in (input_details, output_details)
@@ -190,7 +212,7 @@ def _lite(path: Path) -> Loaded:
         graph.rename(
             model, dict(zip(inputs_before, names, strict=True)), dict(zip(outputs_before, outputs, strict=True))
         )
-        return model, []
+        return Converted(model, [], {})
 
     return Loaded("TFLite", "tf.lite.Interpreter", inputs, outputs, call, convert)
 

@@ -11,12 +11,14 @@ import scaling
 
 
 def load(folder: Path, file: str) -> harness.Ready:
-    loaded = loading.load(folder / file)
+    return lambda signature: _answer(loading.load(folder / file, signature["inputs"]))
 
+
+def _answer(loaded: loading.Loaded) -> harness.Answer:
     def answer(arrays: harness.Arrays) -> dict[str, Any]:
         return dict(zip(loaded.outputs, loaded.call([arrays[one["name"]] for one in loaded.inputs]), strict=True))
 
-    return lambda signature: answer
+    return answer
 
 
 if __name__ == "__main__":

@@ -21,9 +21,11 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     opset = options["opset"]
     if opset > NEWEST_OPSET:
         raise harness.Unsupported(f"tf2onnx supports opsets up to {NEWEST_OPSET}, not {opset}")
-    loaded = loading.load(folder / file)
+    stated = options["stated"]
+    loaded = loading.load(folder / file, stated.get("inputs", []))
     dtype = graph.float_type(loaded.inputs, options["dtype"])
-    converted, limits = loaded.convert(opset)
+    result = loaded.convert(opset)
+    converted = result.model
     converter_fixes.gelu(converted)
     exact_scales.protect(converted)
     graph.check_operators(converted, "tf2onnx")
@@ -38,10 +40,18 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
         "untrusted_types": [],
         "dtype": dtype,
         "dtype_reason": "the model's own",
-        "limits": limits,
-        **graph.interface(converted, loaded.inputs, loaded.outputs, "call", options["stated"]),
+        "limits": result.limits,
+        **graph.interface(converted, loaded.inputs, loaded.outputs, "call", _with_hints(stated, result.hints)),
     }
     return converted.SerializeToString(deterministic=True), signature
+
+
+def _with_hints(stated: dict[str, Any], hints: dict[str, dict[str, Any]]) -> dict[str, Any]:
+    """The model's description with the hints of its layers. Stated hints replace those of the same kind."""
+    inputs = {name: {"name": name, **own} for name, own in hints.items()}
+    for one in stated.get("inputs", []):
+        inputs.setdefault(one.get("name"), {}).update(one)
+    return {**stated, "inputs": list(inputs.values())}
 
 
 if __name__ == "__main__":

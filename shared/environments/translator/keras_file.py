@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import graph
+import h5py
 import harness
 import keras
 
@@ -62,15 +63,43 @@ def _renamed(part: dict[str, Any]) -> dict[str, Any]:
     return part
 
 
-def open_model(path: Path) -> KerasModel:
-    """Open a model in Keras's safe mode, which runs no code of the file. Raises harness.Unsupported."""
+def open_model(path: Path, stated: Sequence[dict[str, Any]] = ()) -> KerasModel:
+    """Open a model in Keras's safe mode, which runs no code of the file. Raises harness.Unsupported.
+
+    The `stated` inputs apply if the model does not know its own.
+    """
+    model = _load(path)
+    if not isinstance(model, keras.Model):
+        raise harness.Unsupported(
+            f"{path.name} holds a {type(model).__name__}, not a model: save a keras.Model that goes from the raw "
+            "inputs through this layer to the predictions"
+        )
+    whole = model if getattr(model, "inputs", None) else _with_inputs(model, stated)
+    names = graph.distinct([one._keras_history.operation.name for one in whole.inputs])
+    outputs = [one._keras_history.operation.name for one in whole.outputs]  # a Sequential lacks output_names
+
+    def call(values: Sequence[Any]) -> list[Any]:
+        is_nested = len(values) > 1 or isinstance(getattr(whole, "input", None), dict)
+        packed = keras.tree.pack_sequence_as(whole.input, list(values)) if is_nested else values[0]
+        return list(keras.tree.flatten(whole(packed, training=False)))
+
+    inputs = [
+        {"name": name, "dtype": str(one.dtype), "shape": list(one.shape)}
+        for name, one in zip(names, whole.inputs, strict=True)
+    ]
+    return KerasModel(model, inputs, graph.distinct(outputs, names), call)
+
+
+def _load(path: Path) -> Any:
     with path.open("rb") as file:
         ending = ".keras" if file.read(2) == b"PK" else ".h5"
     if path.suffix != ending:  # Keras decides by the ending
         raise harness.Unsupported(f"{path.name} is a Keras file, whose name must end in {ending}: rename it")
+    parts = _configured_parts(path)
+    _check_text_functions(parts)
     try:
         with _of_this_keras(path) as readable:
-            model = keras.models.load_model(readable, compile=False, safe_mode=True)
+            return keras.models.load_model(readable, compile=False, safe_mode=True)
     except (ValueError, TypeError, IndexError, KeyError) as error:
         message = str(error)
         if "safe_mode" in message or "unsafe" in message:
@@ -89,20 +118,62 @@ def open_model(path: Path) -> KerasModel:
             f"Keras {keras.__version__} can't open {path.name}: export a SavedModel with the version that "
             f"wrote it. Keras says: {type(error).__name__}: {message[:300]}"
         ) from error
-    tensors = getattr(model, "inputs", None)
-    if not tensors:
+
+
+def _configured_parts(path: Path) -> list[dict[str, Any]]:
+    """The layers, functions and other objects in a file's configuration, without those that only training needs."""
+    if path.suffix == ".keras":
+        with zipfile.ZipFile(path) as archive:
+            text = archive.read("config.json")
+    else:
+        with h5py.File(path) as file:
+            text = file.attrs.get("model_config", "{}")
+    return list(_parts_of(json.loads(text)))
+
+
+def _parts_of(value: Any) -> Iterator[dict[str, Any]]:
+    if isinstance(value, list):
+        for inner in value:
+            yield from _parts_of(inner)
+    elif isinstance(value, dict):
+        if "class_name" in value and "config" in value:
+            yield value
+        yield from _parts_of([inner for name, inner in value.items() if name != "compile_config"])
+
+
+def _check_text_functions(parts: list[dict[str, Any]]) -> None:
+    for config in (part["config"] for part in parts if part["class_name"] == "TextVectorization"):
+        for option in ("standardize", "split"):
+            if isinstance(config.get(option), dict):
+                raise harness.Unsupported(
+                    f"the layer {config['name']!r} (TextVectorization) has a custom {option} function, which ONNX "
+                    f"can't run: use a built-in value of {option}, and clean the texts before the model"
+                )
+
+
+def _with_inputs(model: Any, stated: Sequence[dict[str, Any]]) -> Any:
+    """A functional model that passes the stated inputs to this one, in the structure that it was built with."""
+    if not stated or not all(one.get("shape") for one in stated):
         raise harness.Unsupported(
-            f"the {type(model).__name__} does not know its inputs: call it once on data before saving it"
+            f"the {type(model).__name__} does not know its inputs: state them in signature.json, such as "
+            '"inputs": [{"name": "x", "dtype": "float32", "shape": [null, 8]}]'
         )
-    names = graph.distinct([one._keras_history.operation.name for one in tensors])
-    outputs = [one._keras_history.operation.name for one in model.outputs]  # a Sequential lacks output_names
+    if not model.built:
+        raise harness.Unsupported(f"the {type(model).__name__} is not built: call it once on data before saving it")
+    names = graph.distinct([one.get("name") or "x" for one in stated])
+    tensors = [_input(name, one) for name, one in zip(names, stated, strict=True)]
+    built_with = model.get_build_config() or {}
+    arguments = tensors if len(tensors) == 1 or "shapes_dict" in built_with else [tensors]
+    if isinstance(built_with.get("input_shape"), dict):
+        arguments = [dict(zip(names, tensors, strict=True))]
+    try:
+        return keras.Model(tensors if len(tensors) > 1 else tensors[0], model(*arguments))
+    except Exception as error:  # the model's own code can raise anything
+        raise harness.Unsupported(
+            f'the {type(model).__name__} does not take the "inputs" of signature.json: {str(error)[:1000]}'
+        ) from error
 
-    def call(values: Sequence[Any]) -> list[Any]:
-        packed = keras.tree.pack_sequence_as(model.input, list(values)) if len(values) > 1 else values[0]
-        return list(keras.tree.flatten(model(packed, training=False)))
 
-    inputs = [
-        {"name": name, "dtype": str(one.dtype), "shape": list(one.shape)}
-        for name, one in zip(names, tensors, strict=True)
-    ]
-    return KerasModel(model, inputs, graph.distinct(outputs, names), call)
+def _input(name: str, stated: dict[str, Any]) -> Any:
+    shape = [size if isinstance(size, int) else None for size in stated["shape"]]
+    return keras.Input(batch_shape=shape, dtype=stated.get("dtype") or "float32", name=name)
