@@ -9,7 +9,9 @@ from __future__ import annotations
 import itertools
 import json
 import tempfile
+from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +23,7 @@ import numpy as np
 import tables
 from builder import Block, Builder, Table
 from catboost_counters import Counts
+from categories import Categories
 from harness import Unsupported
 
 _CATEGORY, _THRESHOLD = "cat_feature_value", "float_feature"  # the third kind of element in a combination is a flag
@@ -34,8 +37,27 @@ def facts(model: catboost.CatBoost, width: int) -> list[dict[str, Any]]:
     ordinary = [(at[abs(borders) < largest], borders[abs(borders) < largest]) for at, borders in splits]
     found: list[dict[str, Any]] = [{"used": True, "range": [pair]} for pair in forest.ranges(width, ordinary)]
     for at in model.get_cat_feature_indices():
-        found[at] = {"used": True, "has_texts": True, "is_hashed": True}
+        found[at] = {"used": True, "has_texts": True, "values_of": partial(_values, model, at)}
     return found
+
+
+def _values(model: catboost.CatBoost, column: int, names: Sequence[str]) -> Categories:
+    """The values that the stated names of a column's categories stand for."""
+    if set(names) == {"False", "True"} and _has_booleans(model, column):
+        return Categories(seen=[np.False_, np.True_])
+    return Categories(seen=names, filled=[""])  # CatBoost refuses NaN as a category, but takes the empty text
+
+
+def _has_booleans(model: catboost.CatBoost, column: int) -> bool:
+    features = catboost_hashes.exported(model)["features_info"]["categorical_features"]
+    flags = next(one.get("values", []) for one in features if one["flat_feature_index"] == column)
+    hashes = catboost_hashes.of_names([_hashed_text(np.False_), _hashed_text(np.True_)])
+    return not set(flags).isdisjoint(hashes.values())
+
+
+def _hashed_text(category: Any) -> str:
+    """The text that CatBoost hashes for a category."""
+    return str(int(category) if isinstance(category, np.bool_) else category)
 
 
 def as_numbers(build: Builder, model: catboost.CatBoost, table: Table) -> tuple[catboost.CatBoost, Table]:
@@ -80,7 +102,7 @@ class _Features:
         self.categorical: dict[int, _Categorical] = {}
         for one in info["categorical_features"]:
             block = self._columns[one["flat_feature_index"]]
-            names = list(map(str, block.values.known))
+            names = list(map(_hashed_text, block.values.known))
             hashes = catboost_hashes.of_names(names)
             name = block.column or one.get("feature_id") or str(one["flat_feature_index"])
             self.categorical[one["feature_index"]] = _Categorical(name, block, [hashes[name] for name in names])

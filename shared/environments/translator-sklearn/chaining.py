@@ -136,7 +136,8 @@ def _stays_sparse(step: Step) -> bool:
 
 
 def _fitted_names(estimator: Any) -> list[str]:
-    return estimator_parts.trained_names(estimator) or estimator_parts.feature_names(estimator)
+    parts = (estimator, *estimator_parts.parts_of(estimator))  # a search or a wrapper lacks the names of CatBoost
+    return estimator_parts.trained_names(estimator) or next(filter(None, map(estimator_parts.feature_names, parts)), [])
 
 
 def _as_fitted(estimator: Any, table: pd.DataFrame) -> Any:

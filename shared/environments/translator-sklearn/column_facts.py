@@ -1,8 +1,8 @@
 """Collects the facts that a fitted scikit-learn model has about its input columns.
 
 The facts of a column are `used`, and optionally `values` (its Categories) and hints for generating values: `range`,
-`between` or `text`. `has_texts` marks a column of texts, and `is_hashed` a categorical feature of CatBoost. An
-unused column has no facts.
+`between` or `text`. `has_texts` marks a column of texts. A categorical feature of CatBoost has `values_of`, a
+function from the stated categories to its `values`. An unused column has no facts.
 """
 
 from __future__ import annotations
@@ -88,8 +88,8 @@ def _merge(mine: Facts, theirs: Facts) -> None:
 
 
 def _add_stated(facts: Facts, column: StatedColumn) -> None:
-    if "is_hashed" in facts:  # CatBoost refuses NaN as a category, but takes the empty text
-        _merge(facts, {"values": Categories(seen=column.categories, filled=[""])})
+    if "values_of" in facts:
+        _merge(facts, {"values": facts["values_of"](column.categories)})
     if facts and column.has_texts:
         facts["has_texts"] = True
 

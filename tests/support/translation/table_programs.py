@@ -18,6 +18,7 @@ from sklearn.compose import make_column_transformer
 from sklearn.feature_extraction.text import TfidfVectorizer
 from sklearn.impute import SimpleImputer
 from sklearn.linear_model import LogisticRegression, Ridge
+from sklearn.model_selection import GridSearchCV
 from sklearn.naive_bayes import GaussianNB
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import (
@@ -50,6 +51,7 @@ def kilns():
             "damp": np.where(random.random(ROWS) < 0.2, np.nan, random.random(ROWS).round(2)),
         }
     )
+    table["wet"] = table.damp.isna()
     table["note"] = "A " + table.glaze + " pot of " + table.clay
     effects = 2 * (table.clay.isin(["red", "grün"]) ^ (table.shelf > 6)) + (table.glaze == "matt") + table.damp.isna()
     table["stress"] = (table.heat - 900) / 90 + (table.minutes - 40) / 12 + effects
@@ -216,7 +218,7 @@ def _with_categories(model, target, names=("clay", "heat", "shelf", "glaze", "da
     """Fit CatBoost without one clay and one shelf, which are then unknown categories. Returns all rows."""
     table = kilns()
     known = table[(table.clay != "black") & (table.shelf != 13)]
-    categorical = [name for name in names if name in ("clay", "shelf", "glaze")]
+    categorical = [name for name in names if name in ("clay", "shelf", "glaze", "wet")]
     model.fit(known[list(names)], target(known), cat_features=categorical)
     stated = {
         name: {"name": name, "dtype": "string", "categories": sorted(map(str, set(known[name])))}
@@ -239,7 +241,8 @@ def catboost_binary():
 
 def catboost_multiclass():
     model = catboost.CatBoostClassifier(30, depth=4, max_ctr_complexity=3, **QUIET)
-    x = _with_categories(model, lambda rows: rows.state)
+    model = GridSearchCV(model, {"learning_rate": [0.3]}, cv=2)
+    x = _with_categories(model, lambda rows: rows.state, ("clay", "heat", "shelf", "wet"))
     joblib.dump(model, "model.pkl")
     record_classifier(model, x)
 
