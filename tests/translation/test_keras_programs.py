@@ -11,6 +11,8 @@ from polyshare.translation.pipeline import TranslationFailed
 from tests.support.translation import own_answers, workshop
 from tests.tables.residents import Residents
 
+pytestmark = pytest.mark.exhaustive  # a minute, mostly for three imports of TensorFlow
+
 
 @pytest.fixture(scope="module")
 def trained(slow, tmp_path_factory):

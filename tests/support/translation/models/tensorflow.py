@@ -10,13 +10,14 @@ from typing import Any
 from tests.support.translation.declared import Models
 
 KERAS, HDF5, SAVED, LITE = "Keras .keras", "Keras .h5", "TensorFlow SavedModel", "TFLite"
-_NONE = {"tree ensemble": "neural networks", "text with strings": "the graph's string operators have no ONNX form"}
+_NETWORKS = {"tree ensemble": "neural networks"}
+_NONE = _NETWORKS | {"text with strings": "TextVectorization is translated from a .keras file"}
 _FLOAT = {"quantised": "Keras computes in floats; a quantised model is a TFLite file"}
 MODELS = Models(
     "tensorflow",
     "uv:translator-tensorflow",
     {
-        KERAS: _NONE | _FLOAT,
+        KERAS: _NETWORKS | _FLOAT,
         HDF5: _NONE | _FLOAT,
         SAVED: _NONE | _FLOAT,
         LITE: _NONE
@@ -108,6 +109,17 @@ _declare(
     lambda model, folder: _lite(model, folder, quantised="dynamic"),
     "quantised by dynamic range",
 )
+
+
+@MODELS.add(KERAS, "text with strings")
+def keras_text(folder: Path) -> None:
+    from keras import Sequential, layers, utils
+
+    utils.set_random_seed(0)
+    words = layers.TextVectorization(ngrams=2, output_sequence_length=12)
+    words.adapt(["The kiln is hot.", "A pot of red clay", "The clay is wet."])
+    after = [layers.Embedding(words.vocabulary_size(), 4), layers.Flatten(), layers.Dense(3, activation="softmax")]
+    Sequential([layers.Input((1,), dtype="string"), words, *after]).save(folder / "model" / "model.keras")
 
 
 if __name__ == "__main__":
