@@ -36,6 +36,7 @@ BENCHES = (
     "evaluate",
     "tables",
     "jobs",
+    "observer",
     "serve",
     "serve_rate",
 )

@@ -168,3 +168,13 @@ def test_every_door_refuses_a_raw_row(trainings, tmp_path):
         with pytest.raises((Refusal, Failure), match=r"has raw values.*make_pipeline"):
             door(*arguments)
     assert len(predictor.predict(row, {"prepared": "true"})) == 1
+
+
+def test_program_that_drops_rows_takes_raw_data(trainings, tmp_path):
+    prepare = "y = y[df.water.notna()]; X = step(PCA(), df.dropna()[['water', 'heat']])"
+    trained = trainings.train(
+        "sklearn", ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"]), tmp_path
+    )
+    predictor, made = trainings.translate(trained)
+    assert (made.metadata["preprocessing"], made.metadata["test_data"]) == ("raw", "registered")
+    check_own_answers(predictor.predict(pd.read_csv(trained.data / "kilns.csv").dropna()), trained.own)

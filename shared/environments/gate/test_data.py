@@ -58,6 +58,8 @@ def read(folder: Path, signature: dict[str, Any]) -> Registered:
         reader = replace(Reader.of(rules, ReadingReport(), own=not is_example), labelled=True)
         with_cells = bool(signature.get("reads_cells"))
         pieces, ignored = _read_files(_files(folder, reader), reader, is_example=is_example, with_cells=with_cells)
+        if any(column.get("filled") for column in (signature.get("preprocessing") or {}).get("columns", ())):
+            pieces = list(map(_without_gaps, pieces))
         count = sum(map(len, pieces))
         if not count:
             raise Unreadable(ignored[0] if ignored else "there are no rows")
@@ -70,6 +72,13 @@ def read(folder: Path, signature: dict[str, Any]) -> Registered:
     if ignored:
         summary += f"; {len(ignored)} files not used, first {ignored[0]}"
     return Registered(rows, summary, pieces[0].file)
+
+
+def _without_gaps(piece: _Piece) -> _Piece:
+    """For a model whose program has filled or dropped the missing values: it may refuse them."""
+    gaps = [rows == "" if rows.dtype.kind == "U" else np.isnan(rows) for rows in piece.arrays.values()]
+    has_gap = np.any([cells.any(tuple(range(1, cells.ndim))) for cells in gaps], axis=0)
+    return _Piece({name: rows[~has_gap] for name, rows in piece.arrays.items()}, None) if has_gap.any() else piece
 
 
 def _read_files(

@@ -65,7 +65,7 @@ class _Files:
     def _paths(self, place: Place) -> list[Path]:
         if place.stamp:
             return [path for path, own in self._stamps.items() if own == place.stamp]
-        roots = filter(place.path.is_relative_to, (self._folder, os.environ["SM_MODULE_DIR"]))
+        roots = [root for root in (self._folder, Path(os.environ["SM_MODULE_DIR"])) if place.path.is_relative_to(root)]
         return [path for path in map(place.path.relative_to, roots) if (self._folder / path).exists()]
 
 

@@ -8,7 +8,7 @@ import zipfile
 from collections.abc import Iterable
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, ClassVar
 
 import torch
 
@@ -74,7 +74,7 @@ class _Placeholder(dict[Any, Any]):
     """Accepts all that a pickle does to an object."""
 
     attributes: dict[str, Any] = {}
-    __hash__: Any = object.__hash__
+    __hash__: ClassVar[Any] = object.__hash__
 
     def __init__(self, /, *_: object, **__: object) -> None: ...
 

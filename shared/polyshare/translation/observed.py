@@ -26,7 +26,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
     signature: dict[str, Any]  # as in signature.json
     preprocessing: Preprocessing  # with that signature
     without_steps: Preprocessing | None = None  # if the signature has steps
-    ranges: list[list[tuple[float, float]] | None] = []  # of each input of a network, for generating rows
+    ranges: list[list[tuple[float, float]] | None] = []  # of each input, for generating rows
     used: list[str] = []  # the files of fitted transformers that the signature accounts for
     unused: list[str] = []  # and the saved transformers that it doesn't
     best: bool = False  # whether the program marks it as its best

@@ -229,6 +229,7 @@ def _pass(
     document["targets"] = described.targets
     document["encoding"] = converted.encoding(runs.native)
     document["image"] = described.image
+    document["preprocessing"] = preprocessing.decide(runs.native, converted.unused, options)
     if described.encoding or described.reading:  # our own reader made the training data
         document["reads_cells"] = False
     signature = runs.write(f"signature-{attempt}.json", document)

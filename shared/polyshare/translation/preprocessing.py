@@ -46,7 +46,7 @@ def takes_registered_rows(native: NativeModel) -> bool:
 
 
 def with_ranges(inputs: list[dict[str, Any]], native: NativeModel) -> list[dict[str, Any]]:
-    """A network's inputs, with the ranges of their values where they have none."""
+    """A model's inputs, with the ranges of their values where they have none."""
     if native.signature.image:
         pixels = preprocessing.pixel_range(msgspec.to_builtins(native.signature.image))
         return [{**one, "range": list(pixels)} for one in inputs]
@@ -58,7 +58,7 @@ def with_ranges(inputs: list[dict[str, Any]], native: NativeModel) -> list[dict[
 
 def _with_range(one: dict[str, Any], pairs: list[tuple[float, float]] | None) -> dict[str, Any]:
     is_image = len(one["shape"]) == 4  # its range would say how to scale pixels
-    if not pairs or is_image or one["dtype"] == "string" or "range" in one:
+    if not pairs or is_image or one["dtype"] == "string" or one.keys() & {"range", "columns", "categories"}:
         return one
     if len(pairs) != one["shape"][-1]:
         pairs = [(min(low for low, _ in pairs), max(high for _, high in pairs))]

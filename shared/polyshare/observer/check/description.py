@@ -44,12 +44,11 @@ class Describer:
             outcome.signature["reading"] = {"parameters": {"charset": self._data.charset}}
         used = [one.place for one in outcome.used]
         places = [one.place for one in self._notes.transformers if one.place and one.place not in used]
-        has_own_inputs = model.is_network and "steps" not in outcome.signature
         return {
             "signature": outcome.signature,
             "preprocessing": outcome.preprocessing,
             "without_steps": outcome.without_steps,
-            "ranges": list(map(_range, samples)) if has_own_inputs else [],
+            "ranges": [] if "steps" in outcome.signature else list(map(_range, samples)),
             "used": sorted({place.path.as_posix() for place in used if place}),
             "unused": sorted({"".join([one.path.as_posix(), *(f"[{key}]" for key in one.key)]) for one in places}),
         }

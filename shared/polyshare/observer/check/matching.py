@@ -50,6 +50,10 @@ class Column:
         found: np.ndarray = self.codes(sampled)[1] != _ABSENT
         return found
 
+    def has_unseen_gaps(self, sampled: np.ndarray) -> bool:
+        """Whether the program has filled or dropped the missing values."""
+        return bool(is_missing(self.values).any() and not is_missing(sampled).any())
+
     @cached_property
     def _text_codes(self) -> tuple[dict[str, int], np.ndarray]:
         known: dict[str, int] = {}
@@ -104,6 +108,10 @@ def find(sample: Sample, tables: Sequence[Sequence[Column]], *, is_complete: boo
         return None
     candidates = [column for table in tables if len(table) <= 2 * MAX_WIDTH for column in table]
     return _searched(sample, candidates, is_complete=is_complete)
+
+
+def is_missing(values: np.ndarray) -> np.ndarray:
+    return np.array([not _plain(text) for text in values]) if values.dtype == object else np.isnan(values)
 
 
 def _usual_choices(sample: Sample, tables: Sequence[Sequence[Column]]) -> Iterator[list[Column]]:

@@ -79,8 +79,7 @@ def _column(name: str, values: np.ndarray, origin: Column | None, everything: li
         return described | {"raw": everything}
     if not origin.contains(values).all():
         described["raw"] = bounds_of(origin.values)
-    are_numbers = object not in (values.dtype, origin.values.dtype)
-    if are_numbers and np.isnan(origin.values).any() and not np.isnan(values).any():
+    if origin.has_unseen_gaps(values):
         described["filled"] = True
     return described
 

@@ -124,19 +124,29 @@ def _transformed(transformer: Transformer, columns: Sequence[Column]) -> Any:
 
     assert transformer.place
     sample = transformer.received
-    texts = as_texts(sample, columns)
+    texts = {column for column, values in zip(columns, sample.columns, strict=False) if values.dtype == object}
     cells = [_with_nan(column.texts) if column in texts else column.values for column in columns]
     frame = pandas.DataFrame(dict(zip(sample.names or range(len(cells)), cells, strict=True)))
-    rows = frame if sample.names else frame.to_numpy().reshape(-1, *sample.shape)
-    table = _load(transformer.place).transform(rows)
+    fitted = _load(transformer.place)
+
+    def transform(rows: Any) -> Any:
+        return fitted.transform(rows if sample.names else rows.to_numpy().reshape(-1, *sample.shape))
+
+    try:
+        table = transform(frame)
+    except (ValueError, TypeError):  # the program has dropped some rows; another row takes their places
+        is_usual = np.all([_is_usual(*pair) for pair in zip(columns, sample.columns, strict=True)], axis=0)
+        table = transform(frame.iloc[np.where(is_usual, frame.index, is_usual.argmax())])
     if hasattr(table, "tocsc"):
         return table.tocsc()
     return table if table.ndim == 2 else np.reshape(table, (-1, 1))
 
 
-def as_texts(sample: Sample, columns: Sequence[Column]) -> set[Column]:
-    """The columns that a sample has as texts."""
-    return {column for column, values in zip(columns, sample.columns, strict=False) if values.dtype == object}
+def _is_usual(column: Column, sampled: np.ndarray) -> np.ndarray:
+    """Whether each row is free of missing values and categories that a transformer has not seen."""
+    if sampled.dtype == object and len(set(sampled)) < len(sampled) / 2:
+        return np.isin(*column.codes(sampled))
+    return np.asarray(~matching.is_missing(column.values) | matching.is_missing(sampled).any())
 
 
 def _with_nan(texts: np.ndarray) -> np.ndarray:

@@ -6,9 +6,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
+import numpy as np
+
 from polyshare.data.names import key
 from polyshare.data.report import counted
 from polyshare.observer.check import prepared, steps, target
+from polyshare.observer.check.matching import Column
 from polyshare.observer.check.outcome import Outcome, bounds_of
 from polyshare.observer.check.registered import RawTable, Registered
 from polyshare.observer.notes import Model, Transformer
@@ -81,11 +84,12 @@ def _of_table(
     if match is None:
         return None
     plan = derived.plan(match.columns)
-    outcome = _matched(sample, plan, is_complete=data.is_complete)
+    received = dict(zip(match.columns, sample.columns, strict=False))
+    for applied in plan.used:
+        received.update(zip(applied.inputs, applied.transformer.received.columns, strict=False))
+    outcome = _matched(sample, plan, received, is_complete=data.is_complete)
     if _needs_columns(model, sample, table, plan):
-        texts = steps.as_texts(sample, match.columns)
-        for applied in plan.used:
-            texts |= steps.as_texts(applied.transformer.received, applied.inputs)
+        texts = {column for column, values in received.items() if values.dtype == object}
         outcome.signature["columns"] = [
             {"name": column.name, "dtype": "string" if column in texts else "float64"} for column in plan.columns
         ]
@@ -99,11 +103,15 @@ def _of_table(
     return outcome
 
 
-def _matched(sample: Sample, plan: steps.Plan, *, is_complete: bool) -> Outcome:
+def _matched(sample: Sample, plan: steps.Plan, received: dict[Column, np.ndarray], *, is_complete: bool) -> Outcome:
+    """`received` has the values that the model or a step got from each column."""
     after = f" after {', '.join(applied.transformer.kind for applied in plan.used)}" if plan.used else ""
     columns: Sequence[dict[str, Any]] = []
     if len(plan.columns) <= MAX_WIDTH:
-        columns = [{"name": column.name, "bounds": bounds_of(column.values)} for column in plan.columns]
+        columns = [
+            {"name": one.name, "bounds": bounds_of(one.values), "filled": one.has_unseen_gaps(received[one])}
+            for one in plan.columns
+        ]
     if is_complete:
         reason = f"{counted(len(sample), 'row')} that the model received equal registered rows{after}"
     else:

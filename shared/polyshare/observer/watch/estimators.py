@@ -29,13 +29,8 @@ _models: deque[Model] = deque(maxlen=_MAX_MODELS)
 
 
 def watch_sklearn(base: ModuleType) -> None:
-    def on_subclass(subclass: Any, /, **options: Any) -> None:
-        super(base.BaseEstimator, subclass).__init_subclass__(**options)
-        with suppress(Exception):
-            _watch_class(subclass)
-
-    if "__init_subclass__" not in vars(base.BaseEstimator):
-        base.BaseEstimator.__init_subclass__ = classmethod(on_subclass)
+    _watch_subclasses(base.BaseEstimator)
+    _watch_subclasses(base.TransformerMixin)  # it replaces their fit_transform
     _listen()
 
 
@@ -68,6 +63,16 @@ def _watch_boosting(datasets: list[type], models: list[type]) -> None:
 def _listen() -> None:
     saving.listeners.append(_saved)
     session.at_end.append(_complete)
+
+
+def _watch_subclasses(parent: Any) -> None:
+    def on_subclass(subclass: Any, /, **options: Any) -> None:
+        super(parent, subclass).__init_subclass__(**options)
+        with suppress(Exception):
+            _watch_class(subclass)
+
+    if "__init_subclass__" not in vars(parent):
+        parent.__init_subclass__ = classmethod(on_subclass)
 
 
 def _watch_class(kind: type) -> None:

@@ -61,7 +61,7 @@ def saved(_: object, /, *args: Any, **kwargs: Any) -> None:
 
 
 def _place(file: Any, key: tuple[str | int, ...]) -> Place:
-    path = Path(file.name if isinstance(file, io.IOBase) else file).resolve()
+    path = Path(file if isinstance(file, str | os.PathLike) else file.name).resolve()
     if isinstance(file, io.BufferedWriter | io.BufferedRandom):
         file.flush()
     elif isinstance(file, io.IOBase):  # flushing a compressed file would change its bytes

@@ -110,7 +110,7 @@ def _pickler(file: io.BytesIO, saved: Mapping[int, str], used: _Used) -> Any:
             cloudpickle.register_pickle_by_value(module)
     names = {name for code in used.code for name in code.co_names}
 
-    class Pickler(cloudpickle.Pickler):
+    class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         def persistent_id(self, value: object) -> object:
             return _reference(value, saved, used)
 

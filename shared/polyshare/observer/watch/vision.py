@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 import torch
+from PIL import Image
 
 from polyshare.observer.notes import ImageSteps
 from polyshare.observer.watch import hooks, session
@@ -125,7 +126,9 @@ def _steps(part: Any) -> list[dict[str, Any]] | None:
 
 
 def _resize(size: Any, part: Any) -> dict[str, Any]:
-    return {"resize": np.ravel(size).tolist(), "filter": getattr(part.interpolation, "value", part.interpolation)}
+    method = getattr(part.interpolation, "value", part.interpolation)
+    name = Image.Resampling(method).name.lower() if isinstance(method, int) else method.removesuffix("-exact")
+    return {"resize": np.ravel(size).tolist(), "filter": name}
 
 
 def _normalize(part: Any) -> dict[str, Any]:
