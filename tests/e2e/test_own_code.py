@@ -139,3 +139,11 @@ def test_trial_shows_whether_the_model_translates(stack: Machine, add: tuple[str
     (code / "train.py").write_text(imports + "joblib.dump(Ridge().fit([[1], [2]], [2, 4]), 'line.pkl')")
     assert "verdict: agrees" in stack.polyshare(*trial, str(code.parent / "second"), timeout=600).stdout
     assert (code.parent / "second/translation/model.onnx").is_file()
+
+
+def test_tensorflow_stays_deterministic_without_a_seed(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    program = """import tensorflow as tf
+from tensorflow.python.framework.config import is_op_determinism_enabled
+save(len(list(tf.data.Dataset.range(5).shuffle(5))), is_op_determinism_enabled())"""
+    (code / "train.py").write_text(SAVE + program)
+    assert seen(stack, stack.json(*add, "--image=uv:tensorflow", timeout=900)["id"]) == ["5", "True"]

@@ -95,10 +95,18 @@ class Invocation:
     revision: int = 1  # see job_request.CONTRACT_REVISION
     arguments: Sequence[str] = ()
     observe: bool = True
+    inputs: Mapping[str, str] = field(default_factory=dict)  # by role, a text that identifies the asset
 
     @classmethod
     def of(cls, document: JobDocument) -> Invocation:
-        return cls(document.parameters, document.program, document.contract, document.arguments, document.observe)
+        return cls(
+            document.parameters,
+            document.program,
+            document.contract,
+            document.arguments,
+            document.observe,
+            document.inputs,
+        )
 
 
 def training(
@@ -107,6 +115,7 @@ def training(
     """Set up the run of a training whose inputs are in `layout`. Raises Invalid."""
     parameters, program = invocation.parameters, invocation.program
     named = [name for name in channels if name != CODE and not (name == PACKAGES and layout.has_packages)]
+    _remove_repeated_folders(layout, invocation.inputs)
     if invocation.revision >= 3:
         words = json.dumps([*invocation.arguments, *parameters.values()])
         if validation_channel.supply(layout.data, layout.code, words):
@@ -137,6 +146,13 @@ def with_packages(run: Run, layout: JobFolders, *, last: bool = False) -> Run:
     if run.environment.reference.startswith("oci:"):
         raise Invalid(f"an oci: image must contain its packages: use a uv: environment, or leave out {PACKAGES}")
     return _launched(run, layout, install.PACKAGES_LAST if last else "python", *run.command[1:])
+
+
+def _remove_repeated_folders(layout: JobFolders, inputs: Mapping[str, str]) -> None:
+    """If the dataset is an input of another channel too, its folder of that name is no part of the channel train."""
+    for role, asset in inputs.items():
+        if role not in ("dataset", "test") and asset == inputs.get("dataset"):
+            shutil.rmtree(layout.channel("train") / layout.channel(role).name, ignore_errors=True)
 
 
 def _of_source(run: Run, layout: JobFolders, invocation: Invocation) -> Run:

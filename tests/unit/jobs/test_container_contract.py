@@ -105,3 +105,13 @@ def test_folder_validation_becomes_a_channel(tmp_path: Path, revision: int, prog
     run = contract.training(Prepared("uv:x"), layout, invocation, ["train"], Limits(), tmp_path / "log")
     assert {str(file.parent.relative_to(layout.data)) for file in layout.data.rglob("a")} == folders
     assert ("SM_CHANNEL_VALIDATION" in run.environ) == ("validation" in folders)
+
+
+@pytest.mark.parametrize(("validation", "stays"), [("same", False), ("other", True)])
+def test_dataset_in_two_channels_supplies_no_file_twice(tmp_path: Path, validation: str, stays: bool) -> None:
+    layout = contract.JobFolders(tmp_path)
+    layout.make()
+    write(layout.data, {"train/validation/a": "2", "validation/a": "2"})
+    invocation = contract.Invocation(inputs={"dataset": "same", "validation": validation})
+    contract.training(Prepared("uv:x"), layout, invocation, ["train", "validation"], Limits(), tmp_path / "log")
+    assert (layout.data / "train/validation").exists() == stays

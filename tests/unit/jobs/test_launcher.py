@@ -8,8 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.jobs import launcher
+from polyshare.domain.channels import PACKAGES
+from polyshare.jobs import contract, launcher
+from polyshare.sandbox import environment
+from polyshare.sandbox.choose import choose
+from polyshare.sandbox.run import HOME, Run
+from tests.support import wheels
 from tests.support.parcels import write
+from tests.support.paths import CACHE
 
 SHOW = "; print(VALUE)"
 PKG = {"pkg/__init__.py": "", "pkg/model.py": "VALUE = 'found'"}
@@ -76,3 +82,17 @@ def test_module_gets_its_options_and_can_spawn_workers(tmp_path):
     )
     files = inside("src/pkg", {"__init__.py": "", "options.py": options, "train.py": program})
     assert launch(tmp_path, files, "src/pkg/train.py", epochs=5) == ["polyshare: python -m pkg.train --epochs 5", "5"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("last", [False, True])
+def test_packages_that_come_last_only_fill_gaps(tmp_path, last):
+    layout = contract.JobFolders(tmp_path / "job")
+    layout.make()
+    write(layout.channel(PACKAGES), wheels.channel(tmp_path))
+    wheels.make(layout.channel(PACKAGES), "joblib")
+    prepared = environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    command = "python", "-c", "import greeting, joblib; print(hasattr(joblib, 'dump'))"
+    run = Run(prepared, command, environ={"HOME": HOME}, log=layout.work / "log")
+    choose("uv:").run(contract.with_packages(run, layout, last=last))
+    assert run.log.read_text() == f"{last}\n"

@@ -61,8 +61,9 @@ def run_trial(
         _add_code(job, plan)
         if plan.requirements is not None:
             _add_packages(job, request, plan.requirements, progress, required=needs_packages)
-        _add_inputs(client, job, request)
+        inputs = _add_inputs(client, job, request)
         document = _document(request, job)
+        document.inputs = inputs
         limits = _limits(document, job)
         folder = _make_folder(folder)
         finished = _run(job, prepared, document, limits, progress)
@@ -139,7 +140,9 @@ def _add_packages(job: LocalJob, request: RegisterModel, file: Path, progress: P
     replace_packages(request, file, resolve, progress, required=required)
 
 
-def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> None:
+def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[str, str]:
+    """Returns the ids of the inputs, by role."""
+    ids = {}
     inputs = request.inputs if request.dataset is None else {"dataset": request.dataset, **request.inputs}
     for role, ref in inputs.items():
         document = client.checked_document(ref, proven=False)
@@ -148,8 +151,10 @@ def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> None:
         if not request.allow_revoked:
             document.refuse_revoked(ref, "use another, or set allow_revoked")
         job.add_input(role, document, inputs.keys())
+        ids[role] = document.id
     if request.resume is not None:
         job.add_checkpoints(request.resume)
+    return ids
 
 
 def _document(request: RegisterModel, job: LocalJob) -> JobDocument:

@@ -114,6 +114,7 @@ def _train(job: LocalJob, request: TrainingRequest, limits: Limits, cache: Path,
         request.get("contract", 1),
         request.get("arguments", ()),
         request.get("observe", True),
+        request["inputs"],
     )
     try:
         finished = job.run(prepare(request["environment"], cache, say), invocation, limits)
