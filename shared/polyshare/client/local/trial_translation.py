@@ -46,6 +46,8 @@ def translate(
             work=work,
             model=model,
             data=next(filter(Path.is_dir, map(layout.channel, ("test", "train"))), None),
+            code=layout.code if uses_source and layout.code.is_dir() else None,
+            bases=_bases(layout, model) if uses_source else {},
             options=ConversionOptions(opset=translator.opset, trained_by=trained_by, packages_last=packages_last),
             prepare=prepare,
             limits=limits,
@@ -57,3 +59,10 @@ def translate(
         raise
     shutil.move(translated.model.parent, folder / "translation")
     return translated.metadata
+
+
+def _bases(layout: contract.JobFolders, model: Path) -> dict[str, Path]:
+    """The channels that can be the base of an adapter."""
+    if not any(model.rglob("adapter_config.json")):
+        return {}
+    return {channel.name: channel for channel in layout.data.iterdir() if any(channel.rglob("config.json"))}
