@@ -48,10 +48,10 @@ class Loaded:
     convert: Callable[[int], Converted]
 
 
-def load(path: Path, stated: Sequence[dict[str, Any]]) -> Loaded:
+def load(path: Path, stated: dict[str, Any]) -> Loaded:
     """The model in `path`: a SavedModel folder, a Keras file or a TFLite file. Raises harness.Unsupported.
 
-    The `stated` inputs apply to a Keras model that does not know its own.
+    `stated` is its description.
     """
     if path.is_dir():
         return _saved_model(path)

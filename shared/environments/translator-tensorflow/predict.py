@@ -11,12 +11,14 @@ import scaling
 
 
 def load(folder: Path, file: str) -> harness.Ready:
-    return lambda signature: _answer(loading.load(folder / file, signature["inputs"]))
+    return lambda signature: _answer(loading.load(folder / file, signature["native"]), signature)
 
 
-def _answer(loaded: loading.Loaded) -> harness.Answer:
+def _answer(loaded: loading.Loaded, signature: dict[str, Any]) -> harness.Answer:
+    outputs = [one["name"] for one in signature["outputs"]]  # Keras can name a subclassed model anew on each load
+
     def answer(arrays: harness.Arrays) -> dict[str, Any]:
-        return dict(zip(loaded.outputs, loaded.call([arrays[one["name"]] for one in loaded.inputs]), strict=True))
+        return dict(zip(outputs, loaded.call([arrays[one["name"]] for one in loaded.inputs]), strict=True))
 
     return answer
 

@@ -22,7 +22,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     if opset > NEWEST_OPSET:
         raise harness.Unsupported(f"tf2onnx supports opsets up to {NEWEST_OPSET}, not {opset}")
     stated = options["stated"]
-    loaded = loading.load(folder / file, stated.get("inputs", []))
+    loaded = loading.load(folder / file, stated)
     dtype = graph.float_type(loaded.inputs, options["dtype"])
     result = loaded.convert(opset)
     converted = result.model
@@ -41,6 +41,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
         "dtype": dtype,
         "dtype_reason": "the model's own",
         "limits": result.limits,
+        "native": {"inputs": loaded.inputs, "arguments": stated.get("arguments")},
         **graph.interface(converted, loaded.inputs, loaded.outputs, "call", _with_hints(stated, result.hints)),
     }
     return converted.SerializeToString(deterministic=True), signature

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import tempfile
 import zipfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +15,7 @@ import graph
 import h5py
 import harness
 import keras
+import keras_custom
 
 
 @dataclass(frozen=True)
@@ -63,18 +64,18 @@ def _renamed(part: dict[str, Any]) -> dict[str, Any]:
     return part
 
 
-def open_model(path: Path, stated: Sequence[dict[str, Any]] = ()) -> KerasModel:
+def open_model(path: Path, stated: Mapping[str, Any] = {}) -> KerasModel:
     """Open a model in Keras's safe mode, which runs no code of the file. Raises harness.Unsupported.
 
-    The `stated` inputs apply if the model does not know its own.
+    A subclassed model takes `inputs` and `arguments` from its `stated` description.
     """
-    model = _load(path)
+    model = _load(path, stated.get("arguments"))
     if not isinstance(model, keras.Model):
         raise harness.Unsupported(
             f"{path.name} holds a {type(model).__name__}, not a model: save a keras.Model that goes from the raw "
             "inputs through this layer to the predictions"
         )
-    whole = model if getattr(model, "inputs", None) else _with_inputs(model, stated)
+    whole = model if getattr(model, "inputs", None) else _with_inputs(model, stated.get("inputs", []))
     names = graph.distinct([one._keras_history.operation.name for one in whole.inputs])
     outputs = [one._keras_history.operation.name for one in whole.outputs]  # a Sequential lacks output_names
 
@@ -90,16 +91,17 @@ def open_model(path: Path, stated: Sequence[dict[str, Any]] = ()) -> KerasModel:
     return KerasModel(model, inputs, graph.distinct(outputs, names), call)
 
 
-def _load(path: Path) -> Any:
+def _load(path: Path, arguments: dict[str, Any] | None) -> Any:
     with path.open("rb") as file:
         ending = ".keras" if file.read(2) == b"PK" else ".h5"
     if path.suffix != ending:  # Keras decides by the ending
         raise harness.Unsupported(f"{path.name} is a Keras file, whose name must end in {ending}: rename it")
     parts = _configured_parts(path)
     _check_text_functions(parts)
+    custom = keras_custom.objects(parts, arguments)
     try:
         with _of_this_keras(path) as readable:
-            return keras.models.load_model(readable, compile=False, safe_mode=True)
+            return keras.models.load_model(readable, custom_objects=custom, compile=False, safe_mode=True)
     except (ValueError, TypeError, IndexError, KeyError) as error:
         message = str(error)
         if "safe_mode" in message or "unsafe" in message:
@@ -107,9 +109,10 @@ def _load(path: Path) -> Any:
                 "the model has a Lambda layer or another with Python code, which is not run: use only Keras's own "
                 "layers, or export a SavedModel"
             ) from error
-        if "Could not locate class" in message or "Unknown layer" in message:
+        if "Could not locate" in message or "Unknown layer" in message:
             raise harness.Unsupported(
-                "the model has a custom layer, whose code is not in the file: export a SavedModel; Keras says: "
+                "the model has a custom class or function, whose code is not in the file: define it at the top level "
+                "of a file in the training's source, or export a SavedModel; Keras says: "
                 + message.splitlines()[0][:300]
             ) from error
         if "No model config" in message:

@@ -72,6 +72,7 @@ class Workshop:
             work=self.folder,
             model=trained / "model",
             data=trained / "test" if test and (trained / "test").is_dir() else None,
+            code=trained / "code" if (trained / "code").is_dir() else None,
             options=options,
             prepare=self.prepare,
             limits=self.limits,
