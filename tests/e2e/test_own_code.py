@@ -137,8 +137,8 @@ def test_trial_shows_whether_the_model_translates(stack: Machine, add: tuple[str
     assert "ONNX failed: no supported model" in stack.polyshare(*trial, str(code.parent / "first")).stdout
     imports = "import joblib; from sklearn.linear_model import Ridge\n"
     (code / "train.py").write_text(imports + "joblib.dump(Ridge().fit([[1], [2]], [2, 4]), 'line.pkl')")
-    assert "verdict: agrees" in stack.polyshare(*trial, str(code.parent / "second"), timeout=600).stdout
-    assert (code.parent / "second/translation/model.onnx").is_file()
+    assert "verdict: agrees" in stack.polyshare(*trial, "tried", timeout=600).stdout
+    assert (stack.home / "tried/translation/model.onnx").is_file()
 
 
 def test_tensorflow_stays_deterministic_without_a_seed(stack: Machine, add: tuple[str, ...], code: Path) -> None:

@@ -25,7 +25,7 @@ def translate(
     `layout` has the training's inputs, and its source as it was before the run. The subfolder `translation` gets the
     result, or the logs of a failure. The registry's side of these rules is in operations.registration.from_training.
     """
-    model = folder / "model"
+    model = folder.resolve() / "model"
     translator = isolated_find.find(model).translator
     loads_pickles = translator.environment in versions.TRANSLATORS
     uses_source = not loads_pickles and translator.name != "onnx"
