@@ -135,9 +135,9 @@ def _read(path: Path) -> dict[str, Any]:
     separator = "/" if any("/" in key for key in flat) else "."
     nested: dict[str, Any] = {}
     for key, array in sorted(flat.items()):
-        *path, last = key.split(separator)
+        *parents, last = key.split(separator)
         place = nested
-        for part in path:
+        for part in parents:
             place = place.setdefault(part, {})
         place[last] = jnp.asarray(array)
     return nested
