@@ -21,6 +21,7 @@ nav:
       - examples/README.md
   - Start:
       - docs/tutorials/csv-to-server.md
+      - docs/tutorials/pytorch-to-server.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
@@ -28,6 +29,7 @@ nav:
   - Work:
       - docs/data.md
       - docs/training.md
+      - docs/preprocessing.md
       - docs/scores.md
       - docs/evaluations.md
       - docs/translation.md

@@ -53,15 +53,27 @@ def test_the_readme_ends_with_a_prediction(machine: Machine) -> None:
     assert "'label': 2" in outputs[-1]
 
 
-def test_both_tutorials_work_in_order(machine: Machine) -> None:
-    *steps, (_, serve), (_, ask) = blocks("docs/tutorials/csv-to-server.md")
+def follow_tutorial(machine: Machine, page: str) -> tuple[str, object]:
+    """The output of a tutorial's steps, and the label that its server gives."""
+    *steps, (_, serve), (_, ask) = blocks(f"docs/tutorials/{page}")
     shown = "".join(run_block(machine, *step) for step in steps)
-    assert ("VERIFIED" in shown, "95% INTERVAL" in shown) == (True, True)
     arguments = serve.replace("--port 8000", "").split()[2:]
     with served(machine.environ, *arguments) as server:
         wait_until(lambda: server.http.get("/v2/health/ready").is_success)
         answer = run_block(machine, "sh", ask.replace("localhost:8000", f"--silent {server.url}"))
-    assert json.loads(answer)["predictions"][0]["label"] == "Gentoo"
+    return shown, json.loads(answer)["predictions"][0]["label"]
+
+
+def test_a_plain_pytorch_script_is_served(machine: Machine) -> None:
+    shown, label = follow_tutorial(machine, "pytorch-to-server.md")
+    assert "the model translates to ONNX" in shown
+    assert shown.count("preprocessing: raw") == 3
+    assert label == 2
+
+
+def test_the_tutorials_of_a_table_work_in_order(machine: Machine) -> None:
+    shown, label = follow_tutorial(machine, "csv-to-server.md")
+    assert ("VERIFIED" in shown, "95% INTERVAL" in shown, label) == (True, True, "Gentoo")
 
     invite, *steps = blocks("docs/tutorials/join-a-team.md")
     alice = Machine(machine.home, machine.home / "none", POLYSHARE_CONFIG=str(machine.home / "alice.json"))
