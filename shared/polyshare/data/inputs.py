@@ -106,6 +106,7 @@ class Reader:
                 names=names if self.had_header else (),
                 categories={one["equals"] for one in self.encoding if "equals" in one},
                 bare=not self.had_header,
+                positions=() if self.had_header else names,
                 texts=takes_one_text,
                 every_row=not self.labelled,
                 needs_values=self.needs_values,

@@ -136,3 +136,9 @@ def test_few_rows_are_not_taken_for_headers_units_or_totals(signature, data, row
 def test_surplus_cell_is_no_row_number(tmp_path):
     with pytest.raises(Unreadable, match="line 2 has 3 cells"):
         values(tmp_path, model("a", "b"), "a,b\n1,200,7\n")
+
+
+def test_pandas_names_the_columns_of_a_table_without_a_header_by_their_positions(tmp_path):
+    signature = {"inputs": [{"name": "X", "dtype": "float64", "shape": [None, 4]}]}
+    signature["encoding"] = [{"column": name} for name in "1234"]  # the target was the first column
+    assert values(tmp_path, signature, "1,2,3,4\n0.5,1.5,0.1,0.2\n")[0] == [[0.5, 1.5, 0.1, 0.2]]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Literal
@@ -43,6 +43,7 @@ class Expected:
     names: Collection[str] = ()  # the likely names in the header
     categories: Collection[str] = ()  # texts that occur in the data, and not in the header
     bare: bool = False  # in doubt, there is no header
+    positions: Sequence[str] = ()  # of the model's columns in a training table without a header
     numbers: bool = False  # the data have no texts
     texts: bool = False  # in doubt, there is one column
     every_row: bool = False  # a model answers the file, so a row of only missing values is a row too
@@ -336,7 +337,7 @@ class _Sample:
         if expected.numbers and all(_kind(cell) == "text" and cell.lower() not in ("true", "false") for cell in row):
             return True
         if expected.bare:
-            counts_columns = row == list(map(str, range(len(row))))
+            counts_columns = row in (list(map(str, range(len(row)))), list(expected.positions))
             return counts_columns and len(row) >= _MIN_BARE_HEADER and self._numbers_are_names(at)
         return self._stands_out(at)
 
