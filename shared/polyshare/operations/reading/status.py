@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any
 
 import sqlalchemy as sa
 
@@ -47,7 +46,7 @@ _POSITION = sa.select(_PLACES.c.place).where(_PLACES.c.id == sa.bindparam("job")
 _ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
 _ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
 _REVOKED_SOURCE = sa.select(assets.c.id).where(assets.c.id.in_(_ABOVE.select()), assets.c.revoked.is_not(None)).limit(1)
-_FAILURE = sa.select(assets.c.reason).where(assets.c.id == _MINE, assets.c.state == State.FAILED)
+_FAILURE = sa.select(assets.c.reason).where(assets.c.id == sa.bindparam("translation"), assets.c.state == State.FAILED)
 _FACTS = (
     sa.select(
         jobs.c.id.label("job"),
@@ -55,6 +54,7 @@ _FACTS = (
         jobs.c.attempt,
         jobs.c.log_tail,
         _REVOKED_SOURCE.correlate(None).scalar_subquery().label("revoked_source"),
+        _FAILURE.correlate(None).scalar_subquery().label("translation_failure"),
         sa.exists().where(writes.c.asset == _MINE, writes.c.state == "rejected").label("is_rejected"),
         sa.exists().where(files.c.asset == _MINE, files.c.part == "report").label("has_report"),
     )
@@ -70,13 +70,15 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         asset = find(connection, caller, reference, ports.clock.now())
         mine = {"asset": asset.id}
         rows = connection.execute(_STAGES, mine).all()
-        facts = connection.execute(_FACTS, mine).one()
         chosen = chosen_translation(connection, caller, asset, ports.clock.now())
+        facts = connection.execute(_FACTS, {**mine, "translation": chosen.translation}).one()
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
-        translation_failure = _translation_failure(connection, chosen.translation, rows)
         position = None
         if facts.job_state == JobState.QUEUED:
             position = connection.scalar(_POSITION, {"job": facts.job})
+    translation_failure = facts.translation_failure
+    if chosen.translation is None:
+        translation_failure = next((row.detail for row in rows if row.stage == "not translated"), None)
     log = facts.log_tail if facts.job is not None and asset.erased is None else ""
     newest = _newest_metrics(log[-_NEWEST:])
     return Status(
@@ -138,15 +140,6 @@ def queue(ports: Ports, caller: Caller) -> Queue:
         asset_and_name = (row.id, row.name) if row.shown else ()
         jobs_shown.append(QueuedJob(row.organisation, row.action, row.state, row.created, row.place, *asset_and_name))
     return Queue(jobs_shown, truncated=len(rows) > _MOST_JOBS)
-
-
-def _translation_failure(
-    connection: sa.Connection, translation: str | None, reached: Sequence[sa.Row[Any]]
-) -> str | None:
-    """`reached` are the stages of the translation's model."""
-    if translation is None:
-        return next((row.detail for row in reached if row.stage == "not translated"), None)
-    return connection.scalar(_FAILURE, {"asset": translation})
 
 
 @lru_cache(_KEPT_LOGS)
