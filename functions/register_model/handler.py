@@ -9,6 +9,7 @@ from polyshare.starting import lasting_imports
 with lasting_imports():
     from polyshare import api
     from polyshare.domain.assets import Kind
+    from polyshare.operations.registration.definitions import definitions
     from polyshare.operations.registration.environments import describe
     from polyshare.operations.registration.files import register_imported
     from polyshare.operations.registration.models import register_model as register
@@ -38,6 +39,11 @@ def environment(call: Call[None, EnvironmentQuery]) -> Answer:
     return Answer(200, describe(call.query.image))
 
 
+def environments_of(call: Call) -> Answer:
+    """The locks and programs of the uv: environments of an asset's job, to repeat it."""
+    return Answer(200, definitions(call.ports, call.caller, call.path["ref"]))
+
+
 _REGISTRATION = {201: api.Registered, 202: api.Uploading}
 
 function = ApiFunction(
@@ -46,6 +52,7 @@ function = ApiFunction(
         Route("POST", "/", post, _REGISTRATION, body=api.RegisterModel, file="source"),
         Route("POST", "/imported", imported, _REGISTRATION, body=api.RegisterImportedModel, file="file"),
         Route("GET", "/environment", environment, {200: api.Environment}, query=EnvironmentQuery),
+        Route("GET", "/environment/{ref}", environments_of, {200: api.Definitions}, auth="anyone"),
         Route("POST", "/{id}/urls", upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),
         Route("POST", "/{id}/confirm", confirm_upload, _REGISTRATION),
     ],

@@ -1,25 +1,24 @@
-"""A machine without the environment of an older model names the release to install."""
+"""This release has the environments of the earlier ones."""
 
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from polyshare.errors import Unavailable
-from polyshare.sandbox.environment import names, prepare, resolve
+from polyshare.sandbox import definitions, sources
 from tests.support import releases
 
 LIST = "from polyshare.sandbox.environment import *; print(*(resolve(f'uv:{name}') for name in names()))"
 
 
 @pytest.mark.parametrize(("version", "number"), [("0.2.0", 2), ("0.3.0", 3), ("0.4.0", 4), ("0.5.0", 5)])
-def test_missing_environment_names_its_release(version: str, number: int, tmp_path: Path) -> None:
+def test_empty_machine_gets_the_files_of_a_release(version: str, number: int, tmp_path: Path) -> None:
     commit = releases.RELEASES[number]
     released = subprocess.check_output([sys.executable, "-c", LIST], env=releases.environ(commit), text=True).split()
-    assert released
-    for reference in set(released) - {resolve(f"uv:{name}") for name in names()}:
-        with pytest.raises(Unavailable, match=f"release {version}"):
-            prepare(reference, tmp_path)
+    assert set(released) == set(json.loads(sources.RELEASED.read_bytes())[version])
+    for reference in released:
+        assert reference.endswith(definitions.folder_digest(sources.find(tmp_path, reference)).hex())

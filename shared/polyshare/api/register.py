@@ -89,6 +89,8 @@ class RegisterModel(Registration, kw_only=True):
     """Literal arguments of the program or the image. They replace the argument `train`."""
     observe: bool = True
     """Whether to observe the program, to describe its model for the translation."""
+    seed: Annotated[int, Meta(ge=0, le=2**31 - 1)] | None = None
+    """The seed of a program's random generators. By default, the registry draws one."""
 
 
 class Environment(Struct):
@@ -102,6 +104,13 @@ class Environment(Struct):
     """Versions by name."""
     omitted: list[str]
     """Requirements of these packages that jobs don't need."""
+
+
+class Definitions(Struct):
+    """The `uv:` environments of a job. Check their digests: see docs/proofs.md."""
+
+    environments: dict[str, dict[str, str]]
+    """By pinned name, the texts of the lock and the programs, by path."""
 
 
 class Registered(Shown, kw_only=True):

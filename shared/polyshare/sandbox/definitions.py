@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 import importlib.resources
 import re
+from collections.abc import Iterable
 from pathlib import Path
 
 import rfc8785
@@ -69,7 +70,11 @@ def programs(folder: Path) -> dict[str, Path]:
 
 def folder_digest(folder: Path) -> bytes:
     """The digest of an environment: SHA-256 of the RFC 8785 form of its sorted files and their SHA-256, 32 bytes."""
-    listed = [{"path": name, "sha256": hashlib.sha256(data).hexdigest()} for name, data in covered_files(folder)]
+    return files_digest(covered_files(folder))
+
+
+def files_digest(files: Iterable[tuple[str, bytes]]) -> bytes:
+    listed = [{"path": name, "sha256": hashlib.sha256(data).hexdigest()} for name, data in files]
     return hashlib.sha256(rfc8785.dumps(listed)).digest()
 
 

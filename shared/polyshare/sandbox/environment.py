@@ -1,7 +1,7 @@
 """Pinned environments: `uv:<name>` is a hash-locked Python environment, `oci:<image>` a container image by digest.
 
-The cache keeps the files of `uv:` environments by digest, so that a job still runs in the environment that its record
-names after an upgrade.
+The module `sources` finds the files of `uv:` environments by digest, so that a job still runs in the environment that
+its record names after an upgrade.
 """
 
 from __future__ import annotations
@@ -14,22 +14,19 @@ import os
 import platform
 import re
 import sys
-import tempfile
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 
-from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.sandbox import image_tags
-from polyshare.sandbox.definitions import LOCK, NAME, covered_files, environment_folder, folder_digest, names, pin
-from polyshare.sandbox.installer import WHEELS, install, make_readable
+from polyshare.errors import Invalid, Unavailable
+from polyshare.sandbox import gpus, image_tags, sources
+from polyshare.sandbox.definitions import LOCK, NAME, environment_folder, names, pin
+from polyshare.sandbox.installer import WHEELS, install
 from polyshare.sandbox.isolation import container, host
 from polyshare.sandbox.processor import cpu_level
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
-from polyshare.sandbox.supervision import scratch
 from polyshare.transport.destinations import Destinations
 
-SOURCES = "sources"  # the cache's folder of locks and programs
+SOURCES = sources.FOLDER
 _IMAGE = re.compile(  # the grammar of distribution/reference, with host and name in lower case
     r"[a-z0-9][a-z0-9._-]*(:[0-9]{1,5}(?=/))?(/[a-z0-9][a-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?"
     r"(@sha256:[0-9a-f]{64})?"
@@ -78,12 +75,6 @@ def digest_of(reference: str) -> bytes:
     return bytes.fromhex(_parts(reference)[2])
 
 
-def releases_with(reference: str) -> list[str]:
-    """The versions of the releases that have this pinned `uv:` environment."""
-    released = json.loads(Path(__file__).with_name("released.json").read_bytes())
-    return [version for version, references in released.items() if reference in references]
-
-
 def versions(reference: str) -> dict[str, str]:
     """The packages of a `uv:` environment for this Python and machine. Raises NotFound for one of another release."""
     from packaging.markers import Marker
@@ -101,10 +92,7 @@ def omitted(reference: str) -> list[str]:
 
 def copy_files(name: str, target: Path) -> None:
     """Write the lock and the programs of `uv:<name>`, exactly the files that its digest covers, to a folder."""
-    for file, data in covered_files(environment_folder(name)):
-        (target / file).parent.mkdir(parents=True, exist_ok=True)
-        (target / file).write_bytes(data)
-    make_readable(target)
+    sources.write(sources.read(environment_folder(name)), target)
 
 
 def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignore_log) -> Prepared:
@@ -113,12 +101,12 @@ def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignor
     Only wheels with the hashes of the lock are installed, so no package's code runs during installation. Raises
     Unavailable if its files, packages or image can't be fetched now.
     """
-    kind, name, digest = _parts(reference)
+    kind, name, _ = _parts(reference)
     if kind == "oci":
         return container.prepare(reference, progress)
     home = _home(reference, cache)
     if not is_installed(reference, cache):
-        source = _source(cache, name, digest)
+        source = _source(cache, reference)
         progress(f"installing {name}")
         install(source, home, progress)
     try:
@@ -139,20 +127,28 @@ def is_installed(reference: str, cache: Path) -> bool:
 def keep_sources(cache: Path) -> None:
     """Keep the files of this release's environments in the cache, where later releases find them."""
     for name in names():
-        _keep_source(cache, name)
+        sources.find(cache, pin(f"uv:{name}"))
 
 
-def machine_class(threads: int) -> dict[str, str]:
-    """The class of this machine. Results can be compared only within one class."""
-    return {
+def machine_class(threads: int, cores: int | None = None, *, with_gpus: bool = False) -> dict[str, str]:
+    """The class of this machine. Results can be compared only within one class.
+
+    `cores` is the number that a run sees. Libraries size their thread pools by it, so another number is stated.
+    """
+    threads = min(threads, len(os.sched_getaffinity(0)))
+    accelerator, driver = (with_gpus and gpus.models()) or ("none", "none")
+    found = {
         "architecture": platform.machine(),
         "cpu": cpu_level(),
-        "threads": str(min(threads, len(os.sched_getaffinity(0)))),
-        "accelerator": "none",
-        "driver": "none",
+        "threads": str(threads),
+        "accelerator": accelerator,
+        "driver": driver,
         "python": platform.python_version(),
         "libc": "-".join(platform.libc_ver()),
     }
+    if cores not in (None, threads):
+        found["cores"] = str(cores)
+    return found
 
 
 def _home(reference: str, cache: Path) -> Path:
@@ -169,41 +165,15 @@ def _parts(reference: str) -> tuple[str, str, str]:
     return pinned[1], pinned[2], pinned[3]
 
 
-def _source(cache: Path, name: str, digest: str) -> Path:
+def _source(cache: Path, reference: str) -> Path:
     """The folder with an environment's unchanged lock and programs."""
-    folder = cache / SOURCES / f"{name}-{digest[:32]}"
-    if not _is_intact(folder, digest):
-        with suppress(NotFound):
-            _keep_source(cache, name)
-    if not _is_intact(folder, digest):
-        reference = f"uv:{name}@sha256:{digest}"
-        release = " or ".join(f"release {one}" for one in releases_with(reference)) or "that release"
-        raise Unavailable(
-            f"{reference} is of another release, and its files are not on this machine: run "
-            f"`polyshare env install {name}` of {release} here, or copy {folder} from a machine that has it. "
-            "The table in docs/upgrade.md lists the commit of each release"
-        )
-    return folder
-
-
-def _is_intact(folder: Path, digest: str) -> bool:
-    return (folder / LOCK).is_file() and folder_digest(folder).hex() == digest
-
-
-def _keep_source(cache: Path, name: str) -> None:
-    digest = folder_digest(environment_folder(name)).hex()
-    kept = cache / SOURCES / f"{name}-{digest[:32]}"
-    if _is_intact(kept, digest):
-        return
-    if kept.exists():
-        scratch.remove(kept)
-    kept.parent.mkdir(parents=True, exist_ok=True)
-    copy = Path(tempfile.mkdtemp(prefix=".new-", dir=kept.parent))
-    copy_files(name, copy)
-    try:
-        copy.rename(kept)
-    except OSError:  # another process was first
-        scratch.remove(copy)
+    if folder := sources.find(cache, reference):
+        return folder
+    raise Unavailable(
+        f"{reference} is of another release, and its files are not on this machine: run `polyshare env install "
+        f"{_parts(reference)[1]}` of that release here, or copy {sources.folder_of(cache, reference)} from a machine "
+        "that has it. The table in docs/upgrade.md lists the commit of each release"
+    )
 
 
 @functools.cache

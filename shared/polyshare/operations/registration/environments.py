@@ -24,7 +24,7 @@ def pin(ports: Ports, caller: Caller, image: str) -> str:
     So does any other that an asset or a reservation of the caller's organisations uses.
     """
     # This file imports the sandbox late because it loads httpx, which slows the start of a function.
-    from polyshare.sandbox.environment import releases_with
+    from polyshare.sandbox.sources import releases_with
 
     try:
         return pin_current(ports, image)

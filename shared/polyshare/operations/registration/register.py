@@ -36,6 +36,7 @@ from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import organisation_of
 from polyshare.operations.documents import links_of, registration_document
+from polyshare.operations.registration import definitions
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
@@ -188,6 +189,7 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
         before = get_asset(connection, row.supersedes) if row.supersedes else None
     if before is not None and before.state == State.REGISTERING:
         acknowledge(ports, before)
+    definitions.keep(ports, row)
     journal.register(ports, row.id, document)
     with ports.catalogue.transaction(flushed=False) as connection:
         now = ports.clock.now()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -17,6 +18,8 @@ from starlette.routing import BaseRoute, Match, Mount, Route
 from starlette.types import Scope
 
 from polyshare.bootstrap import build
+from polyshare.errors import Unavailable
+from polyshare.operations.registration import definitions
 from polyshare.settings import Settings
 from polyshare.stack.embedded.issuer import issuer_routes
 from polyshare.stack.embedded.relay import relay_routes
@@ -37,6 +40,8 @@ def create() -> Starlette:
     ports = build(settings, partial(inbox_credentials, Path(settings.data), settings))
     for app in apps.values():
         app.state.ports = ports
+    with suppress(Unavailable):  # the next start tries again
+        definitions.keep_from(ports, Layout(Path(settings.data)).environments)
     routes: list[BaseRoute] = [_Named(f"/{name}", app=app) for name, app in apps.items()]
     routes += issuer_routes(Layout(Path(settings.data)))
     routes += notification_routes(settings)

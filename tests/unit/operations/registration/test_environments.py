@@ -10,9 +10,12 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain.assets import Kind
-from polyshare.errors import Conflict, NotFound
+from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
+from polyshare.operations.registration import definitions
 from polyshare.operations.registration.environments import pin
 from polyshare.operations.registration.reserve import reserve
+from polyshare.sandbox import sources
+from polyshare.sandbox.definitions import files_digest
 from polyshare.sandbox.environment import resolve
 from tests.support.http_server import listening
 from tests.support.paths import ROOT
@@ -103,3 +106,35 @@ def test_environment_of_a_release_is_accepted_but_no_other_digest():
     assert world.get("fetch_asset", f"/{model.id}").request.request["environment"] == sklearn
     with pytest.raises(NotFound, match="not in this installation"):
         world.model(dataset, image="uv:sklearn@sha256:" + "0" * 64)
+
+
+def test_definitions_are_served_to_readers_and_taken_from_an_earlier_cache(tmp_path) -> None:
+    world = World(seed="definitions")
+    model = world.model(world.dataset().id, image="uv:sklearn")
+    ((reference, files),) = definitions.definitions(world.ports, ALICE, model.id).environments.items()
+    sources.check(reference, files)
+    with pytest.raises(NotFound):
+        definitions.definitions(world.ports, CAROL, model.id)
+
+    files = {"requirements.txt": "", "train.py": "pass"}
+    reference = pinned(files)
+    with world.ports.catalogue.transaction() as connection:  # as if written by an earlier release
+        request = {"schema": "polyshare/training/1", "environment": reference}
+        connection.execute(assets.update().where(assets.c.id == model.id).values(request=request))
+    assert definitions.definitions(world.ports, ALICE, model.id).environments == {}
+    sources.keep(tmp_path, reference, files)
+    definitions.keep_from(world.ports, tmp_path)
+    assert definitions.definitions(world.ports, ALICE, model.id).environments == {reference: files}
+
+
+def pinned(files):
+    return "uv:own@sha256:" + files_digest((path, files[path].encode()) for path in sorted(files)).hex()
+
+
+@pytest.mark.parametrize("path", ["../outside.py", "polyshare/../../outside.py", "/outside.py", "uv.toml"])
+def test_definition_with_other_files_is_not_kept(tmp_path, path) -> None:
+    files = {"requirements.txt": "", path: ""}
+    for reference in (pinned(files), pinned({"requirements.txt": ""})):
+        with pytest.raises((Mismatch, Invalid)):
+            sources.keep(tmp_path / "cache", reference, files)
+    assert list(tmp_path.iterdir()) == []
