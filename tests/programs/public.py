@@ -8,7 +8,7 @@ A case is a folder outside this repository:
 - `oracle.py MODEL OUT.npz FILE` loads the model as its author would. It saves the `values` and perhaps the `labels` for
   the new inputs, and the model's own inputs as `prepared_0`, `prepared_1`, …
 
-OUT gets each case's log and model.
+A partner with an empty home folder then repeats each training. OUT gets each case's log and model.
 """
 
 import json
@@ -22,7 +22,9 @@ from pathlib import Path
 
 import numpy as np
 
+from polyshare.api import Visibility
 from polyshare.errors import PolyshareError
+from polyshare.verify.document import inputs_of
 from tests.support.machine import Machine
 
 
@@ -33,11 +35,12 @@ def main(out, cases):
             folder = out / case.name
             shutil.rmtree(folder, ignore_errors=True)
             folder.mkdir(parents=True)
-            try:
-                result = whole_way(machine, case, folder)
-            except (AssertionError, PolyshareError, subprocess.SubprocessError) as error:
-                result = f"FAILED: {str(error).strip()[-700:]}"
-            print(f"{case.name} ({time.monotonic() - started:.0f} s): {result}", flush=True)
+            for step in (whole_way, repeated):
+                try:
+                    result = step(machine, case, folder)
+                except (AssertionError, PolyshareError, subprocess.SubprocessError) as error:
+                    result = f"FAILED: {str(error).strip()[-700:]}"
+                print(f"{case.name} ({time.monotonic() - started:.0f} s): {result}", flush=True)
 
 
 def whole_way(machine, case, out):
@@ -65,6 +68,25 @@ def whole_way(machine, case, out):
     oracle = [about["python"], "oracle.py", out / "model", out / "own.npz", file]
     subprocess.run(oracle, cwd=case, check=True, capture_output=True)
     return compare(loaded, next(case.glob("raw*")), np.load(out / "own.npz"))
+
+
+def repeated(machine, case, out):
+    share(machine, f"local/{case.name}")
+    with tempfile.TemporaryDirectory() as home:
+        profile = f"{home}/profile.json"
+        machine.polyshare("login", "--user", "pat", "--organisation", "partner", "--save", profile)
+        partner = Machine(Path(home), POLYSHARE_CONFIG=profile)
+        done = partner.polyshare("reproduce", f"local/{case.name}", expect=None, timeout=1200)
+    (out / "repetition").write_text(done.stdout + done.stderr)
+    return " | ".join(line.strip() for line in (done.stdout or done.stderr).splitlines() if "✓" not in line)[-900:]
+
+
+def share(machine, model):
+    """Let everybody read a model, and the inputs of its training."""
+    with machine.client() as client:
+        document = client.document(model)
+        for asset in (document.id, *(one.id for one in inputs_of(document))):
+            client.set_visibility(asset, Visibility.PUBLIC)
 
 
 def compare(model, raw, own):

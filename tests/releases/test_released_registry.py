@@ -21,6 +21,7 @@ from polyshare.stack.layout import read_json
 from tests.releases.pages import check_pages
 from tests.support import releases
 from tests.support.machine import Machine, wait_until
+from tests.support.paths import CACHE
 
 pytestmark = pytest.mark.slow
 
@@ -187,8 +188,14 @@ def test_new_work_builds_on_old_assets(registry: Registry, tmp_path: Path) -> No
     registry.new.polyshare("audit-ledger")  # compares with the old release's audit
 
 
-def test_old_model_is_reproduced(registry: Registry) -> None:
-    assert registry.new.json("reproduce", "local/forest@1")["found"]["outcome"] == "MATCH"
+def test_old_model_is_reproduced_without_its_environment(registry: Registry, tmp_path: Path) -> None:
+    cache = tmp_path / "environments"
+    cache.mkdir()
+    for shared in (".packages", next(CACHE.glob("translator-sklearn-*")).name):  # saves downloading and compiling
+        (cache / shared).symlink_to(CACHE / shared)
+    done = registry.new.polyshare("reproduce", "local/forest@1", environ={"POLYSHARE_ENVIRONMENTS": str(cache)})
+    assert "installing sklearn" in done.stderr
+    assert "\nMATCH: " in done.stdout
 
 
 def test_old_translation_gives_the_same_answer(embedded: Registry) -> None:

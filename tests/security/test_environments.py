@@ -10,6 +10,7 @@ import pytest
 
 from polyshare.sandbox import environment
 from tests.support.machine import Machine, wait_until
+from tests.support.parcels import write
 from tests.support.paths import CACHE, ROOT
 
 
@@ -52,3 +53,23 @@ def test_queued_training_waits_for_its_recorded_environment(machine: Machine, re
     assert [stage["stage"] for stage in status["stages"]].count("waiting") == 1
     used = machine.json("show", model)["asset"]["request"]["request"]["environment"]
     assert used == environment.resolve("uv:sklearn"), "as it was before the comment"
+
+
+@pytest.mark.slow
+def test_partner_gets_an_unknown_environment_from_the_registry(machine: Machine, release: Path, tmp_path: Path) -> None:
+    own = release / "shared/environments/trainer-tiny"
+    write(own, {"requirements.txt": "", "train.py": "open('/opt/ml/model/one', 'w').write('1')"})
+    write(tmp_path, {"data.csv": "a\n1\n"})
+    dataset = machine.json("dataset", "add", "data.csv", "--visibility=public")["id"]
+    options = "--image=uv:tiny", "--visibility=public", "--no-translate", "--follow"
+    model = machine.json("model", "add", "--dataset", dataset, *options)["id"]
+    shutil.rmtree(own)  # an upgrade
+    machine.polyshare("backup", "backup")
+    assert any(b"/opt/ml/model/one" in path.read_bytes() for path in tmp_path.glob("backup/*/journal/*"))
+
+    machine.polyshare("login", "--user", "pat", "--organisation", "partner", "--save", "pat.json")
+    empty = {"POLYSHARE_CONFIG": "pat.json", "POLYSHARE_ENVIRONMENTS": str(tmp_path / "empty")}
+    partner = Machine(tmp_path, tmp_path / "none", **empty)
+    for _ in range(2):
+        assert "pass --trust-environment" in partner.polyshare("reproduce", model, expect=2).stderr
+    assert partner.json("reproduce", model, "--trust-environment")["found"]["outcome"] == "MATCH"

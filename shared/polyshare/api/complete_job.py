@@ -93,6 +93,7 @@ class JobDocument(Struct, kw_only=True):
     """The revision of the interface of training code."""
     arguments: list[str] = []
     observe: bool = True
+    seed: int | None = None
     parameters: dict[str, Any] = {}
     limits: dict[str, int | float] = {}
     estimates: dict[str, int] = {}

@@ -14,10 +14,11 @@ import click
 from polyshare.cli.output import Output, echo, heading, style, table
 
 if TYPE_CHECKING:
-    from polyshare.api import AssetDocument, Attestation, Repeated
+    from polyshare.api import AssetDocument, Attestation
     from polyshare.client import Client
+    from polyshare.verify.attestations import Reproduced
 
-COLOURS = {"MATCH": "green", "MISMATCH": "red", "DIFFERENT-ENVIRONMENT": "yellow"}
+COLOURS = {"MATCH": "green", "SAME-MODEL": "green", "MISMATCH": "red", "DIFFERENT-ENVIRONMENT": "yellow"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +30,7 @@ class AttestOptions:
     sign: Path | None
 
     def __call__(
-        self, client: Client, document: AssetDocument, outcome: Repeated, machine: Mapping[str, str], detail: str = ""
+        self, client: Client, document: AssetDocument, outcome: Reproduced, machine: Mapping[str, str], detail: str = ""
     ) -> Attestation | None:
         """Record the outcome, if the user wants that."""
         if not self.wanted:
@@ -65,13 +66,15 @@ def print_attestation(made: Attestation | None) -> None:
 
 def print_attestations(document: AssetDocument) -> None:
     """The tally by class of machine."""
+    from polyshare.verify.attestations import outcome_of
+
     heading("repeated by organisations")
     classes: dict[str, list[Attestation]] = {}
     for one in document.attestations:
         classes.setdefault(" ".join(one.machine.values()), []).append(one)
     rows = []
     for machine, made in classes.items():
-        counted = Counter[str](one.outcome for one in made)
+        counted = Counter[str](map(outcome_of, made))
         by = sorted({one.organisation for one in made})
         named = ", ".join(f"{name} (its own)" if name == document.organisation else name for name in by)
         rows.append((*(counted[outcome] for outcome in COLOURS), named, machine))

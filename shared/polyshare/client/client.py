@@ -195,6 +195,7 @@ class Client:
         parameters: Mapping[str, Any] | None = None,
         arguments: Sequence[str] | None = None,
         observe: bool | None = None,
+        seed: int | None = None,
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
@@ -233,6 +234,7 @@ class Client:
             parameters: Hyperparameters. A list or tuple becomes JSON text.
             arguments: Literal arguments of the program or the image, such as `["fit", "--lr", "0.1"]`.
             observe: Observe the program, to describe its model for the translation. Default: True, or as in `like`.
+            seed: The seed of the program's random generators, unless it sets its own. Default: random, or as in `like`.
             cpus: The number of cores. It can change the model's bytes.
             gpus: The number of whole GPUs.
             gpu_type: One of the operator's GPU types. Default: the first.
@@ -247,6 +249,7 @@ class Client:
             "program": program,
             "arguments": arguments,
             "observe": observe,
+            "seed": seed,
             "seconds": seconds,
             "memory": memory,
             "disk": disk,
@@ -276,6 +279,7 @@ class Client:
         parameters: Mapping[str, Any] | None = None,
         arguments: Sequence[str] | None = None,
         observe: bool | None = None,
+        seed: int | None = None,
         seconds: int | None = None,
         memory: int | None = None,
         disk: int | None = None,
@@ -308,6 +312,7 @@ class Client:
             parameters: Hyperparameters.
             arguments: Literal arguments of the program or the image.
             observe: Observe the program.
+            seed: The seed of the program's random generators.
             cpus: The number of cores.
             gpus: The number of this machine's GPUs.
             translate: Also translate the model: check `translation` and `translation_failure`.
@@ -324,6 +329,7 @@ class Client:
             "program": program,
             "arguments": arguments,
             "observe": observe,
+            "seed": seed,
             "allow_revoked": allow_revoked,
             "translate": translate,
             **limits,
@@ -986,7 +992,7 @@ class Client:
     def attest(
         self,
         ref: str | api.AssetDocument,
-        outcome: api.Repeated,
+        outcome: api.Repeated | Literal["SAME-MODEL"],
         machine: Mapping[str, str],
         *,
         detail: str = "",
@@ -998,17 +1004,19 @@ class Client:
         You need not govern the asset. Raises Conflict if it is unfinished, or your organisation attested it 20 times.
 
         Args:
-            outcome: `MATCH`, `MISMATCH` or `DIFFERENT-ENVIRONMENT`.
+            outcome: `MATCH`, `SAME-MODEL`, `MISMATCH` or `DIFFERENT-ENVIRONMENT`.
             machine: The class of the machine, as 1 to 20 properties.
             detail: A comment of up to 1,000 characters.
         """
+        from polyshare.verify.attestations import as_recorded, statement
+
         document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
+        outcome, detail = as_recorded(outcome, detail)
         body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
         body.organisation = organisation or self.profile.organisation
         if sign is not None:
             from polyshare.client.auth.signing import sign as make
             from polyshare.client.auth.signing import signer
-            from polyshare.verify.attestations import statement
 
             by = signer(body.organisation)
             body.signature = make(Path(sign), statement(document.address, by, outcome, machine, detail))

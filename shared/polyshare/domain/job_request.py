@@ -6,7 +6,7 @@ absent field differs from a field that is null. Add a field only as `NotRequired
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from hashlib import sha256
 from typing import Any, Final, Literal, NotRequired, TypedDict, cast
 
@@ -20,6 +20,7 @@ EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
 # The `contract` of new trainings. In 1, a source was read-only, started in the home folder and got only `train`.
 # In 2, nothing ran after the program, and most programs got `train`. See jobs.launcher.
 CONTRACT_REVISION: Final = 3
+MAX_SEED: Final = 2**31 - 1
 
 TrainedBy = Literal["trainer", "observed program", "program"]
 
@@ -47,6 +48,7 @@ class TrainingCode(_Source):
     contract: NotRequired[int]  # the revision of the interface of training code; 1 if it is absent
     arguments: NotRequired[list[str]]  # for the program or the image, as the registrant wrote them
     observe: NotRequired[Literal[False]]  # since revision 3, a program is observed if this is absent
+    seed: NotRequired[int]  # of a program or an image; a built-in trainer has a parameter instead
 
 
 class GpuChoice(TypedDict, total=False):
@@ -100,6 +102,26 @@ def read_request(stored: Mapping[str, object] | None) -> JobRequest | None:
     if stored is None or stored.get("schema") not in (TRAINING_SCHEMA, TRANSLATION_SCHEMA, EVALUATION_SCHEMA):
         return None
     return cast(JobRequest, stored)
+
+
+def training_code(
+    image: str, program: str | None, arguments: Sequence[str], seed: int, *, observe: bool
+) -> TrainingCode:
+    """The fields of a new training or trial. `program` is None without a source."""
+    code: TrainingCode = {"program": program}
+    if program is not None:
+        code["contract"] = CONTRACT_REVISION
+    if program is not None or image.startswith("oci:"):
+        code["seed"] = seed
+    if arguments:
+        code["arguments"] = list(arguments)
+    if not observe:
+        code["observe"] = False
+    return code
+
+
+def seed_or_random(chosen: int | None, random_bytes: Callable[[int], bytes]) -> int:
+    return int.from_bytes(random_bytes(4)) % (MAX_SEED + 1) if chosen is None else chosen
 
 
 def trained_by(training: Mapping[str, Any]) -> TrainedBy:

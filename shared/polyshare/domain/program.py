@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from polyshare.advice import shell
+from polyshare.domain.job_request import MAX_SEED
 from polyshare.errors import Invalid
 
 _NOTEBOOK = ".ipynb"
@@ -46,6 +47,16 @@ def check_arguments(arguments: Sequence[str], image: str, *, has_source: bool) -
     if len(arguments) > _MOST_ARGUMENTS or len(data) > _MOST_ARGUMENT_BYTES:
         limit = f"{_MOST_ARGUMENTS} arguments of {_MOST_ARGUMENT_BYTES} bytes together"
         raise Invalid(f"a training has at most {limit}: move long values to a file of the source")
+
+
+def check_seed(seed: object, image: str, *, has_source: bool) -> None:
+    """Raises Invalid unless a training can take this seed. None lets the registry choose one."""
+    if seed is None:
+        return
+    if type(seed) is not int or not 0 <= seed <= MAX_SEED:
+        raise Invalid(f"the seed must be an integer from 0 to {MAX_SEED}")
+    if not has_source and not image.startswith("oci:"):
+        raise Invalid(f"a built-in trainer takes its seed as a parameter: use --param seed={seed}")
 
 
 def _notebook(path: str) -> Invalid:

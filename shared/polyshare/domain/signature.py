@@ -4,6 +4,7 @@ A signature is a field of an asset's metadata: an SSH signature (OpenSSH's PROTO
 namespace `polyshare`, over the RFC 8785 form of kind, organisation, name, metadata and content root. For a training,
 that root is of its environment, inputs, parameters and code. If a training has literal arguments, its metadata have the
 field `signed_arguments`, with the SHA-256 of their RFC 8785 form. So verifiers that don't know arguments accept it too.
+Likewise, `signed_seed` has a seed that the registrant chose.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from polyshare.errors import Invalid, Mismatch
 
 FIELD = "signature"
 ARGUMENTS_FIELD = "signed_arguments"
+SEED_FIELD = "signed_seed"
 NAMESPACE = "polyshare"
 _KEY_TYPE = b"ssh-ed25519"
 _FIELD = 2**255 - 19  # of Ed25519's coordinates

@@ -17,8 +17,18 @@ from polyshare.api import Repeated
 from polyshare.disk.hashing import hash_file
 from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid, Mismatch
-from polyshare.hardware.providers import Target
-from polyshare.hardware.run import LIMITS, Node, RunReport, Workbench, plain, program_options, read_certificate
+from polyshare.hardware.providers import Target, named
+from polyshare.hardware.run import (
+    LIMITS,
+    Node,
+    NotRun,
+    RunReport,
+    Workbench,
+    limits_for,
+    plain,
+    program_options,
+    read_certificate,
+)
 from polyshare.sandbox import environment
 from polyshare.sandbox import run as sandbox
 from polyshare.sandbox.limits import Limits
@@ -94,25 +104,7 @@ def conform(
         (folder / DATA).is_file() and str(hash_file(folder / DATA).digest) == known.onnx.data.digest
     ):
         raise Mismatch(f"{folder / DATA} is not the file of its certificate ({known.onnx.data.digest})")
-    signature = _signature(known)
-    cpu, pinned = (environment.resolve(name) for name in (GATE, target.provider.environment))
-    with Workbench(environment.prepare(cpu, cache, progress), limits) as bench:
-        progress("generating the certificate's inputs and answering them on the CPU")
-        rows = {"test": bench.add(data, "test")} if data is not None and known.inputs.test_rows else {}
-        files = {"onnx": bench.add_model(model), "signature": bench.write("signature.json", signature)}
-        expected = bench.collect(bench.run("reference_answers.py", **files, **rows), _FILES)
-        digest = str(hash_file(expected / "inputs.npz").digest)
-        prepared = environment.prepare(pinned, cache, progress)
-        with Workbench(prepared, limits, target) as other:
-            progress(f"answering them on {target.provider.execution}")
-            options = {**program_options(target), "tolerances": msgspec.to_builtins(known.tolerances)}
-            arguments = {
-                "onnx": other.add_model(model),
-                "signature": other.write("signature.json", signature),
-                "options": other.write("options.json", options),
-                "expected": other.add(expected, "expected"),
-            }
-            found = other.read(other.run("conform.py", **arguments) / "conformed.json", _Conformed)
+    found, digest = _compared(model, model, known, target, data, cache, limits, progress)
     verdict, reasons = agreement.judge(found.measured, known.most_affected)
     return Conformance(
         outcome="MISMATCH" if verdict == "disagrees" else "MATCH",
@@ -129,6 +121,58 @@ def conform(
         nodes_elsewhere=[node.name for node in found.nodes if node.provider != target.provider.execution],
         inputs=digest,
     )
+
+
+def distance(first: Path, second: Path, *, data: Path | None, cache: Path) -> str:
+    """A sentence about how far the answers of two translations are apart, on the inputs of the first certificate."""
+    model = first / "model.onnx"
+    known = read_certificate(first / "certificate.json")
+    target = Target(named("cpu"))
+    try:
+        found, _ = _compared(model, second / model.name, known, target, data, cache, limits_for(model))
+    except NotRun as error:
+        return f"their answers can't be compared: {error.message[:300]}"
+    origin, rows_are = ("test", "registered") if known.inputs.test_rows else ("random", "generated")
+    measures = [one.by_origin[origin] for one in found.measured.outputs if origin in one.by_origin]
+    rows = max((one.rows for one in measures), default=0)
+    if not rows:
+        return "their answers have different shapes"
+    sentence = f"on {rows} {rows_are} rows, the answers differ by up to {max(one.max_absolute for one in measures):.3g}"
+    if labels := max(one.labels_differ for one in measures):
+        sentence += f", and {labels} rows get another label"
+    return sentence
+
+
+def _compared(
+    reference: Path,
+    model: Path,
+    known: certificate.Certificate,
+    target: Target,
+    data: Path | None,
+    cache: Path,
+    limits: Limits,
+    progress: Callable[[str], None] = sandbox.ignore_log,
+) -> tuple[_Conformed, str]:
+    """The differences of `model` on `target` from `reference` on the CPU, and the digest of their inputs."""
+    signature = _signature(known)
+    cpu, pinned = (environment.resolve(name) for name in (GATE, target.provider.environment))
+    with Workbench(environment.prepare(cpu, cache, progress), limits) as bench:
+        progress("generating the certificate's inputs and answering them on the CPU")
+        rows = {"test": bench.add(data, "test")} if data is not None and known.inputs.test_rows else {}
+        files = {"onnx": bench.add_model(reference), "signature": bench.write("signature.json", signature)}
+        expected = bench.collect(bench.run("reference_answers.py", **files, **rows), _FILES)
+        digest = str(hash_file(expected / "inputs.npz").digest)
+        prepared = environment.prepare(pinned, cache, progress)
+        with Workbench(prepared, limits, target) as other:
+            progress(f"answering them on {target.provider.execution}")
+            options = {**program_options(target), "tolerances": msgspec.to_builtins(known.tolerances)}
+            arguments = {
+                "onnx": other.add_model(model),
+                "signature": other.write("signature.json", signature),
+                "options": other.write("options.json", options),
+                "expected": other.add(expected, "expected"),
+            }
+            return other.read(other.run("conform.py", **arguments) / "conformed.json", _Conformed), digest
 
 
 def _certificate(path: Path) -> certificate.Certificate:

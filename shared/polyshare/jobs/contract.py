@@ -16,12 +16,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from polyshare.api import JobDocument
 from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
 from polyshare.errors import Invalid
 from polyshare.jobs import validation_channel
-from polyshare.jobs.launcher import install, plan
+from polyshare.jobs.launcher import install, plan, repeatable
+from polyshare.sandbox import gpus
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
@@ -96,23 +96,37 @@ class Invocation:
     arguments: Sequence[str] = ()
     observe: bool = True
     inputs: Mapping[str, str] = field(default_factory=dict)  # by role, a text that identifies the asset
+    seed: int | None = None
 
     @classmethod
-    def of(cls, document: JobDocument) -> Invocation:
+    def of(cls, request: Mapping[str, Any]) -> Invocation:
+        """From a training's request, or from the same fields of its job's document."""
         return cls(
-            document.parameters,
-            document.program,
-            document.contract,
-            document.arguments,
-            document.observe,
-            document.inputs,
+            request.get("parameters") or {},
+            request.get("program"),
+            request.get("contract", 1),
+            request.get("arguments", ()),
+            request.get("observe", True),
+            request.get("inputs", {}),
+            request.get("seed"),
         )
 
 
 def training(
-    environment: Prepared, layout: JobFolders, invocation: Invocation, channels: list[str], limits: Limits, log: Path
+    environment: Prepared,
+    layout: JobFolders,
+    invocation: Invocation,
+    channels: list[str],
+    limits: Limits,
+    log: Path,
+    *,
+    cores: frozenset[int] = frozenset(),
+    devices: tuple[Path, ...] = (),
 ) -> Run:
-    """Set up the run of a training whose inputs are in `layout`. Raises Invalid."""
+    """The run of a job, a trial or a repetition whose inputs are in `layout`. Raises Invalid.
+
+    It sees only `cores`, and the GPUs with these `devices`. A cluster assigns both itself.
+    """
     parameters, program = invocation.parameters, invocation.program
     named = [name for name in channels if name != CODE and not (name == PACKAGES and layout.has_packages)]
     _remove_repeated_folders(layout, invocation.inputs)
@@ -122,10 +136,14 @@ def training(
             named.append(validation_channel.NAME)
     write_config(layout, parameters, named)
     variables = environ(parameters, named, limits, program, code=layout.code.is_dir())
+    if invocation.seed is not None:
+        variables[repeatable.SEED] = str(invocation.seed)
     if limits.gpus and environment.reference.startswith("uv:"):
         variables["LD_LIBRARY_PATH"] = "/usr/local/nvidia/lib64"  # GKE mounts the driver outside the linker's path
     run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
-    run = replace(run, grace_seconds=GRACE_SECONDS)
+    run = replace(run, grace_seconds=GRACE_SECONDS, cores=cores)
+    if devices:
+        run = gpus.granted(run, devices)
     if environment.reference.startswith("oci:"):
         run = replace(run, command=tuple(invocation.arguments) or run.command)
     elif layout.code.is_dir() and invocation.revision > 1:

@@ -10,6 +10,7 @@ import hashlib
 import os
 import posixpath
 import re
+import shutil
 import stat
 import unicodedata
 from collections import Counter, defaultdict
@@ -109,6 +110,13 @@ def opened(folder: Path, output: OutputFile) -> Iterator[int]:
         yield fd
     finally:
         os.close(fd)
+
+
+def copy(folder: Path, output: OutputFile, target: Path) -> None:
+    """Copy a surveyed file to a new one."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with opened(folder, output) as fd, open(fd, "rb", closefd=False) as file, target.open("xb") as new:
+        shutil.copyfileobj(file, new)
 
 
 def output_of(folder: Path, path: str) -> OutputFile:

@@ -21,6 +21,7 @@ STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"
 START = "start"  # in the class of a run that nobody can repeat, because its first checkpoints are gone
 CONTRACT = "contract"  # in the class of a run that older clients would start in another way
+MACHINE_CORES = "machineCores"
 
 
 @dataclass(slots=True)
@@ -37,10 +38,12 @@ class RunRecord:
     program: str = ""
     arguments: Sequence[str] = ()
     contract: int = 1
+    seed: int | None = None
     parameters: Mapping[str, Any] = field(default_factory=dict)
     limits: Limits | None = None
     inputs: Mapping[str, str] = field(default_factory=dict)  # from the job document
     machine: Mapping[str, str] = field(default_factory=dict)
+    machine_cores: int | None = None  # os.cpu_count(), which a sandbox can't hide; None on a cluster
     wheels: Sequence[Wheel] = ()
     sandbox: str = ""
     gaps: Sequence[str] = ()
@@ -73,15 +76,19 @@ class RunRecord:
             "limits": self.limits.to_json() if self.limits else {},
             "sandbox": {"name": self.sandbox, "gaps": list(self.gaps)},
         }
+        if self.machine_cores:
+            internal[MACHINE_CORES] = self.machine_cores
         if self.resumed_from:
             internal["resumedFrom"] = self.resumed_from
         if self.resumed_from == LOST_ATTEMPT:  # `reproduce` of every release calls other bytes no proof then
             internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
-        if self.contract >= 3 or self.arguments:
+        if self.contract >= 3 or self.arguments or self.seed is not None:
             internal["class"][CONTRACT] = str(self.contract)
         external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
         if self.arguments:
             external["arguments"] = list(self.arguments)
+        if self.seed is not None:
+            external["seed"] = self.seed
         details: dict[str, Any] = {
             "builder": {"id": self.builder},
             "metadata": {
@@ -146,6 +153,7 @@ def comparable(statement: Mapping[str, Any]) -> tuple[dict[str, Any], list[dict[
         "parameters": definition["externalParameters"]["parameters"],
         "program": definition["externalParameters"]["program"],
         "arguments": definition["externalParameters"].get("arguments", []),
+        "seed": definition["externalParameters"].get("seed"),
         "dependencies": definition["resolvedDependencies"],
         "class": internal["class"],
         "wheels": internal["wheels"],

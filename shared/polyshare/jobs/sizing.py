@@ -64,8 +64,17 @@ def limits_of(document: JobDocument, capacity: Capacity | None = None, cores: in
     """The limits of a job. Raises Invalid."""
     limits = fit(document.limits, document.estimates, document.maxima, capacity, cores)
     if document.action == "translate" and "processes" not in document.limits:
-        return replace(limits, processes=_TRANSLATION_PROCESSES)
+        return for_translation(limits)
     return limits
+
+
+def for_translation(limits: Limits) -> Limits:
+    return replace(limits, processes=_TRANSLATION_PROCESSES)
+
+
+def default_cores(useful: int, available: int) -> int:
+    """As many as suit the inputs, up to half of the machine."""
+    return min(useful, max(1, available // 2))
 
 
 def fit(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from hashlib import sha256
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 import rfc8785
@@ -20,6 +20,21 @@ from polyshare.verify.report import Check, CheckName, Outcome
 MATCH: Final = "MATCH"
 MISMATCH: Final = "MISMATCH"
 DIFFERENT: Final = "DIFFERENT-ENVIRONMENT"
+SAME_MODEL: Final = "SAME-MODEL"
+# Released verifiers refuse a fourth outcome. They read this form as "other bytes, which prove nothing".
+_SAME_MODEL_DETAIL = f"{SAME_MODEL}: "
+
+Reproduced = Repeated | Literal["SAME-MODEL"]
+
+
+def as_recorded(outcome: Reproduced, detail: str) -> tuple[Repeated, str]:
+    """The outcome and the detail of an attestation."""
+    return (DIFFERENT, _SAME_MODEL_DETAIL + detail) if outcome == SAME_MODEL else (outcome, detail)
+
+
+def outcome_of(made: Attestation) -> Reproduced:
+    """The reverse of `as_recorded`."""
+    return SAME_MODEL if made.outcome == DIFFERENT and made.detail.startswith(_SAME_MODEL_DETAIL) else made.outcome
 
 
 def digest(attestation: Attestation) -> bytes:
@@ -51,11 +66,11 @@ def check_attestations(
     shown = [one for one in document.attestations if digest(one) in digests]
     trusted = {parse_key(line) for line in signers.values()}
     owners: dict[bytes, str] = {}
-    named: dict[Repeated, set[str]] = {MATCH: set(), MISMATCH: set(), DIFFERENT: set()}
+    named: dict[Reproduced, set[str]] = {MATCH: set(), SAME_MODEL: set(), MISMATCH: set(), DIFFERENT: set()}
     for one in shown:
         key = signed_by(document.address, one)
         if not trusted or key in trusted:
-            named[one.outcome].add(owners.setdefault(key, one.organisation) if key else one.organisation)
+            named[outcome_of(one)].add(owners.setdefault(key, one.organisation) if key else one.organisation)
     if not digests:
         return
     against = named[MISMATCH]
@@ -63,7 +78,9 @@ def check_attestations(
     detail = f"by {_few(others)}, contradicted by {_few(against)}"
     if document.organisation in named[MATCH] - against:
         detail += "; also by its own organisation"
-    if unsigned := (others | against) - set(owners.values()):
+    if same_model := named[SAME_MODEL] - against - others - {document.organisation}:
+        detail += f"; the same model in other bytes: by {_few(same_model)}"
+    if unsigned := (others | same_model | against) - set(owners.values()):
         detail += f"; unsigned: {_few(unsigned)}"
     if hidden := len(digests) - len({digest(one) for one in shown}):
         detail += f"; {hidden} more on the ledger, which this document doesn't have"

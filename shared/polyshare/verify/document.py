@@ -22,7 +22,15 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.scores import CLASS
-from polyshare.domain.signature import ARGUMENTS_FIELD, FIELD, arguments_digest, signing_key, statement, training_root
+from polyshare.domain.signature import (
+    ARGUMENTS_FIELD,
+    FIELD,
+    SEED_FIELD,
+    arguments_digest,
+    signing_key,
+    statement,
+    training_root,
+)
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 
@@ -146,6 +154,8 @@ def signed_by(document: AssetDocument) -> bytes | None:
     if document.request is not None:
         if sealed.get(ARGUMENTS_FIELD) != arguments_digest(document.request.request.get("arguments")):
             raise Mismatch("the registrant signed other arguments")
+        if SEED_FIELD in sealed and sealed[SEED_FIELD] != document.request.request.get("seed"):
+            raise Mismatch("the registrant signed another seed")
         root = training_root(document.request.request)
     elif document.content is not None:
         root = bytes.fromhex(document.content.root)
@@ -233,6 +243,7 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
         "program": request["program"] or "train.py",
         "arguments": request.get("arguments", []),
         "observe": request.get("observe", True),
+        "seed": request.get("seed"),
         "gpu_type": request.get("gpu_type"),
         **{_LIMITS[name]: int(value) for name, value in request["limits"].items() if name in _LIMITS},
     }

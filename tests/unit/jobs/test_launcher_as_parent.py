@@ -1,6 +1,7 @@
 """In revision 3 of the contract, the launcher waits for the program, and then completes the model."""
 
 import os
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -114,3 +115,35 @@ def test_observer_cannot_fail_the_training(tmp_path, fault, seconds, warning):
     observer = {"__main__.py": f"{fault}; import time; time.sleep(60)"}
     assert model_of(tmp_path, "save('net.pt')", observer=observer, seconds=seconds) == {"net.pt"}
     assert warning in (tmp_path / WARNING).read_text()
+
+
+DRAWS = """import multiprocessing, random, subprocess, sys
+def draw(): print(random.random(), flush=True)
+if __name__ == '__main__':
+    draw()
+    for method in ('fork', 'fork', 'spawn', 'spawn'):
+        child = multiprocessing.get_context(method).Process(target=draw); child.start(); child.join()
+    for _ in range(2): subprocess.run([sys.executable, '-c', 'import random; print(random.random())'])
+"""
+
+
+def test_each_process_draws_its_own_numbers_and_repeats_them(tmp_path):
+    def numbers():
+        shutil.rmtree(tmp_path)
+        return start(tmp_path, DRAWS).communicate(timeout=60)[0].split()
+
+    first = numbers()
+    assert len(set(first)) == 7
+    assert numbers() == first
+
+
+def test_files_are_listed_in_one_order_on_any_disk(tmp_path):
+    program = """import glob, pickle
+for name in 'abcdef': save('files/' + name)
+listings = os.listdir('files'), glob.glob('*', root_dir='files'), next(os.walk('files'))[2]
+print(*map(''.join, listings), ''.join(path.name for path in pathlib.Path('files').iterdir()))
+shutil.rmtree('files'); pickle.dumps(os.listdir)
+"""
+    process = start(tmp_path, program)
+    assert process.communicate(timeout=30)[0].split() == ["dfcbea"] * 4
+    assert process.returncode == 0

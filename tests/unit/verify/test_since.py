@@ -16,7 +16,7 @@ import pytest
 from polyshare.api import AssetDocument, Attestation
 from polyshare.client.auth.signing import sign
 from polyshare.ledger.record import trust_root_document
-from polyshare.verify.attestations import statement
+from polyshare.verify.attestations import as_recorded, statement
 from tests.support.attacks import Case
 from tests.support.proven_world import attestation
 from tests.support.verdicts import in_javascript, judge
@@ -70,6 +70,15 @@ def test_organisations_count_once_and_the_own_one_is_named(world: Any, tmp_path:
     assert found["reproduced"][0] == "refuted"
     assert found["reproduced"][1].startswith("by 1 (globex), contradicted by 1 (initech)")
     assert found["exit"] == ("0", "verified")
+
+
+def test_the_same_model_in_other_bytes_is_named_but_is_no_match(world: Any, tmp_path: Path) -> None:
+    outcome, detail = as_recorded("SAME-MODEL", "equal translations")
+    document = world.attested(world.model, attestation("globex", outcome, detail=detail))
+    assert claims(world, tmp_path, document)["reproduced"] == (
+        "open",
+        "by nobody, contradicted by nobody; the same model in other bytes: by 1 (globex); unsigned: 1 (globex)",
+    )
 
 
 def test_hidden_changed_and_invented_attestations_are_noticed(world: Any, tmp_path: Path) -> None:

@@ -165,6 +165,7 @@ def _print_inputs(document: AssetDocument) -> None:
         lines.append(("environment", str(request.get("environment", "")).partition("@")[0] or None))
         lines.append(("program", request.get("program") or None))
         lines.append(("arguments", arguments_of(document) or None))
+        lines.append(("seed", request.get("seed")))
         parameters = request.get("parameters", {})
     lines += [("parameter", f"{name}={value}") for name, value in sorted(parameters.items())]
     if lines:

@@ -191,6 +191,7 @@ class _WithArguments(click.Command):
     default=None,
     help="Observe the program, to describe its model for the translation.  [default: observe]",
 )
+@click.option("--seed", type=int, help="Seed of your program's random generators.  [default: a random one]")
 @click.option("--follow", is_flag=True, help="Show the progress until the model is trained and translated.")
 @click.option("--trial", is_flag=True, help="Train and translate on this machine, and register nothing.")
 @click.option(
@@ -225,6 +226,7 @@ def add_model(
     allow_revoked: bool,
     no_translate: bool,
     observe: bool | None,
+    seed: int | None,
     arguments: list[str] | None,
     follow: bool,
     trial: bool,
@@ -250,6 +252,7 @@ def add_model(
         "parameters": pairs(parameters, "--param", _parameter),
         "arguments": arguments,
         "observe": observe,
+        "seed": seed,
         "translate": not no_translate,
         "seconds": duration(limit),
         "memory": size(memory),

@@ -13,6 +13,7 @@ from polyshare.verify.migrated import migration
 
 _WORDS = {
     "MATCH": "the same bytes as registered",
+    "SAME-MODEL": "the same model in other bytes, as far as the lines above show",
     "MISMATCH": "other bytes than registered, on the same class of machine",
     "DIFFERENT-ENVIRONMENT": "other bytes than registered, under other conditions: this proves nothing",
 }
@@ -20,37 +21,52 @@ _WORDS = {
 
 @click.command()
 @click.argument("ref")
+@click.option(
+    "--trust-environment",
+    is_flag=True,
+    help="Install the job's environment from the registry, even if no known release has it.",
+)
 @with_json
 @with_attest
-def reproduce(out: Output, ref: str, attest: AttestOptions) -> int:
+def reproduce(out: Output, ref: str, trust_environment: bool, attest: AttestOptions) -> int:
     """Repeat a training or an evaluation on this machine, and compare the files with the registered ones.
 
     The inputs are verified, and the job runs in the same environment without network. Exit code 0: the same
-    bytes; 1: other bytes; 2: other bytes, but this machine differs from the first, or the first run resumed from a
-    lost attempt.
+    bytes, or the same model in other bytes; 1: another result; 2: another result, but this machine differs from the
+    first, or the first run resumed from a lost attempt.
     """
     from polyshare.client.trust.reproduce import reproduce as repeat
+
+    def say(text: str) -> None:
+        out.note(text.rstrip("\n"))
 
     with out.client() as client:
         document = client.checked_document(ref, proven=False)
         try:
-            found = repeat(client, document, Layout.find().environments, lambda text: out.note(text.rstrip("\n")))
+            found = repeat(client, document, Layout.find().environments, say, trust_environment=trust_environment)
         except Unavailable as error:
             if not migration(document):
                 raise
             raise Unavailable(error.message, f"This model was registered with release {RELEASE}.") from error
-        other = ", ".join(path for path, is_same in found.files.items() if not is_same)
-        made = attest(client, document, found.outcome, found.machine, f"other bytes: {other}"[:1000] if other else "")
+        made = attest(client, document, found.outcome, found.machine, found.detail)
 
     def print_text() -> None:
         for path, is_same in found.files.items():
-            echo(f"  {mark('✓', 'green') if is_same else mark('✗', 'red')} {path}")
+            if is_same:
+                echo(f"  {mark('✓', 'green')} {path}")
+            elif path in found.differences:
+                sign = mark("–", "yellow") if found.outcome == "SAME-MODEL" else mark("✗", "red")
+                echo(f"  {sign} {path}: {found.differences[path]}")
+        for sentence in found.shown:
+            echo(f"  {sentence}")
         if found.first_checkpoint:
             echo(f"  the first checkpoint that differs: {found.first_checkpoint}")
         for name, difference in found.differs.items():
             echo(f"  the first run differs in {name}: {difference}")
+        for cause in found.causes:
+            echo(f"  likely cause: {cause}")
         echo(f"{style(found.outcome, fg=COLOURS[found.outcome], bold=True)}: {_WORDS[found.outcome]}")
         print_attestation(made)
 
     out.answer({"found": found, "attestation": made}, print_text)
-    return {"MATCH": 0, "MISMATCH": 1}.get(found.outcome, 2)
+    return {"MATCH": 0, "SAME-MODEL": 0, "MISMATCH": 1}.get(found.outcome, 2)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import random
+import shutil
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterator
@@ -15,10 +18,10 @@ from polyshare.domain.channels import channel_files
 from polyshare.domain.manifest import LIST
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Mismatch
-from polyshare.jobs import contract
+from polyshare.jobs import contract, sizing
 from polyshare.jobs.record import checkpoints_of
 from polyshare.jobs.saved import checkpoints_root
-from polyshare.sandbox import gpus
+from polyshare.sandbox import gpus, machine
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, Run, ignore_log
@@ -47,15 +50,23 @@ class LocalJob:
         self._downloads = folder / "downloads"
         self.layout = contract.JobFolders(folder / "job")
         self.log = self.layout.work / "run.log"
+        self.source = folder / "source"
         self.channels: list[str] = []
         self.layout.make()
 
+    def download(self, ref: str | AssetDocument, name: str) -> Path:
+        """A folder with only the verified files of an asset."""
+        folder = self._downloads / name
+        self._client.fetch(ref, folder)
+        for own in (DOCUMENT, LIST):
+            (folder / own).unlink(missing_ok=True)
+        return folder
+
     def add_input(self, role: str, ref: str | AssetDocument, roles: Collection[str]) -> None:
         """Download and verify an asset, and move its files to its channels. `roles` are those of all inputs."""
-        folder = self._downloads / self.layout.channel(role).name  # which refuses an invalid name
-        self._client.fetch(ref, folder)
-        found = {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()}
-        paths = sorted(found - {DOCUMENT, LIST})  # in a manifest's order, which gives a job the order of its channels
+        folder = self.download(ref, f"inputs/{self.layout.channel(role).name}")  # which refuses an invalid name
+        found = [path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()]
+        paths = sorted(found)  # in a manifest's order, which gives a job the order of its channels
         for channel, inner, path in channel_files(role, paths, str, roles):
             target = self.layout.channel(channel) / inner
             target.parent.mkdir(parents=True, exist_ok=True)
@@ -85,17 +96,29 @@ class LocalJob:
         (folder / SAVED_CHECKPOINTS).rename(self.layout.checkpoints)
         return bool(recorded)
 
+    def estimates(self) -> dict[str, int]:
+        """The limits that suit the inputs."""
+        return sizing.estimate(sum(path.stat().st_size for path in self.layout.data.rglob("*") if path.is_file()))
+
+    def capacity(self) -> sizing.Capacity:
+        return sizing.Capacity(machine.usable_memory(), shutil.disk_usage(self.layout.work).free)
+
     def run(
         self,
         prepared: Prepared,
         invocation: contract.Invocation,
         limits: Limits,
+        cores: int,
         on_log: Callable[[str], None] = ignore_log,
     ) -> Finished:
-        """Run the training, as `execute` does."""
-        run = contract.training(prepared, self.layout, invocation, self.channels, limits, self.log)
-        if limits.gpus:
-            run = gpus.granted(run, _first_gpus(limits.gpus))
+        """Run the training on this many cores, as `execute` does. Afterwards, `source` has the unchanged code."""
+        if self.layout.code.is_dir():
+            shutil.copytree(self.layout.code, self.source)
+        chosen = some_cores(cores)
+        devices = first_gpus(limits.gpus)
+        run = contract.training(
+            prepared, self.layout, invocation, self.channels, limits, self.log, cores=chosen, devices=devices
+        )
         return self.execute(run, on_log)
 
     def execute(self, run: Run, on_log: Callable[[str], None] = ignore_log) -> Finished:
@@ -112,8 +135,15 @@ class LocalJob:
         return running.result()
 
 
-def _first_gpus(count: int) -> tuple[Path, ...]:
-    found = gpus.gpus()
+def some_cores(count: int) -> frozenset[int]:
+    """This many of the machine's cores, or all. They are random, so that several commands share few of them."""
+    available = sorted(os.sched_getaffinity(0))
+    return frozenset(random.sample(available, min(count, len(available))))
+
+
+def first_gpus(count: int) -> tuple[Path, ...]:
+    """Raises Conflict if this machine has fewer."""
+    found = gpus.gpus() if count else ()
     if len(found) < count:
-        raise Conflict(f"this machine has {len(found)} GPUs, not {count}: run it with a lower --gpus")
+        raise Conflict(f"this machine has {len(found)} GPUs, but the training needs {count}")
     return found[:count]

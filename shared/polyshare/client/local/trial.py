@@ -5,14 +5,13 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from polyshare.api import JobDocument, RegisterModel
-from polyshare.client.local import trial_translation
+from polyshare.client.local import translation
 from polyshare.client.local.job import LocalJob, local_job
 from polyshare.client.registration.package_dataset import build_packages
 from polyshare.client.registration.training import TrainingPlan
@@ -20,14 +19,15 @@ from polyshare.client.registration.training_packages import replace_packages
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
 from polyshare.domain.channels import PACKAGES, check_channels
-from polyshare.domain.job_request import CONTRACT_REVISION, trained_by
+from polyshare.domain.job_request import TrainedBy, seed_or_random, trained_by, training_code
 from polyshare.domain.log_tail import LogFollower
 from polyshare.domain.saved import SAVED
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.jobs import contract, outputs, packages, results, saved, sizing
-from polyshare.sandbox import environment, machine
+from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared
+from polyshare.translation.options import ConversionOptions
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -62,11 +62,15 @@ def run_trial(
         if plan.requirements is not None:
             _add_packages(job, request, plan.requirements, progress, required=needs_packages)
         inputs = _add_inputs(client, job, request)
+        program = request.program if job.layout.code.is_dir() else None
+        seed = seed_or_random(request.seed, os.urandom)
+        code = training_code(request.image, program, request.arguments, seed, observe=request.observe)
+        training = {"environment": request.image, "parameters": request.parameters, "inputs": inputs, **code}
         document = _document(request, job)
-        document.inputs = inputs
-        limits = _limits(document, job)
+        cores = sizing.default_cores(document.estimates["cpus"], len(os.sched_getaffinity(0)))
+        limits = sizing.limits_of(document, job.capacity(), cores)
         folder = _make_folder(folder)
-        finished = _run(job, prepared, document, limits, progress)
+        finished = _run(job, prepared, contract.Invocation.of(training), limits, progress)
         reason = _reason(job, sizing.with_advice(finished, document, limits), limits)
         warnings = _copy_outputs(job, limits, folder) + results.warnings(job.layout)
         if not job.layout.has_packages:
@@ -74,30 +78,20 @@ def run_trial(
         metadata = {} if reason else results.metadata(job.layout)
         trial = Trial(folder, not reason, reason, metadata, warnings)
         if trial.succeeded and request.translate:
-            return _with_translation(trial, job, plan, progress)
+            return _with_translation(trial, job, trained_by(training), progress)
     return trial
 
 
-def _with_translation(trial: Trial, job: LocalJob, plan: TrainingPlan, progress: Progress) -> Trial:
+def _with_translation(trial: Trial, job: LocalJob, trainer: TrainedBy, progress: Progress) -> Trial:
     progress.note("translating the model to ONNX")
-    request = plan.request
-    program = request.program if job.layout.code.is_dir() else None
-    training = {
-        "environment": request.image,
-        "program": program,
-        "contract": CONTRACT_REVISION,
-        "observe": request.observe,
-    }
-    if program is not None:  # the run has changed its copy of the source
-        job.layout.code.rename(job.layout.work / "used-code")
-        _add_code(job, plan)
-    usual = _limits(_document(RegisterModel(image=request.image), job), job)  # not those chosen for the training
-    prepare = partial(_prepare, progress=progress)
+    options = ConversionOptions(trained_by=trainer)
+    target = trial.folder / "translation"
     try:
-        metadata = trial_translation.translate(job.layout, trial.folder, trained_by(training), prepare, usual)
+        translated = translation.translate(job, trial.folder / "model", options, _cache(), _say(progress), target)
     except PolyshareError as error:
         return replace(trial, translation_failure=error.message)
-    return replace(trial, translation=dict(metadata))
+    shutil.move(translated.model.parent, target)
+    return replace(trial, translation=dict(translated.metadata))
 
 
 def _is_empty_folder(path: Path) -> bool:
@@ -117,8 +111,15 @@ def _make_folder(chosen: Path | None) -> Path:
 
 def _prepare(image: str, progress: Progress) -> Prepared:
     pinned = image if "@sha256:" in image else environment.resolve(image)
-    cache = data_folder.environments(data_folder.find())
-    return environment.prepare(pinned, cache, lambda text: progress.note(text.rstrip("\n")))
+    return environment.prepare(pinned, _cache(), _say(progress))
+
+
+def _cache() -> Path:
+    return data_folder.environments(data_folder.find())
+
+
+def _say(progress: Progress) -> Callable[[str], None]:
+    return lambda text: progress.note(text.rstrip("\n"))
 
 
 def _add_code(job: LocalJob, plan: TrainingPlan) -> None:
@@ -158,8 +159,8 @@ def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[s
 
 
 def _document(request: RegisterModel, job: LocalJob) -> JobDocument:
-    """The document that a registry without limits of its own would give this job."""
-    estimates = sizing.estimate(sum(path.stat().st_size for path in job.layout.data.rglob("*") if path.is_file()))
+    """The limits that a registry without its own would give this job."""
+    estimates = job.estimates()
     chosen = {
         "wall_seconds": request.seconds or estimates["wall_seconds"],
         "memory_bytes": request.memory,
@@ -167,7 +168,6 @@ def _document(request: RegisterModel, job: LocalJob) -> JobDocument:
         "cpus": request.cpus,
         "gpus": request.gpus,
     }
-    has_code = job.layout.code.is_dir()
     return JobDocument(
         job="trial",
         attempt=1,
@@ -175,23 +175,14 @@ def _document(request: RegisterModel, job: LocalJob) -> JobDocument:
         asset="",
         organisation="",
         deadline=0,
-        program=request.program if has_code else None,
-        contract=CONTRACT_REVISION if has_code else 1,
-        arguments=request.arguments,
-        observe=request.observe,
-        parameters=request.parameters,
         limits={name: value for name, value in chosen.items() if value is not None},
         estimates=estimates,
     )
 
 
-def _limits(document: JobDocument, job: LocalJob) -> Limits:
-    capacity = sizing.Capacity(machine.usable_memory(), shutil.disk_usage(job.layout.work).free)
-    cores = min(document.estimates["cpus"], len(os.sched_getaffinity(0)))
-    return sizing.limits_of(document, capacity, cores)
-
-
-def _run(job: LocalJob, prepared: Prepared, document: JobDocument, limits: Limits, progress: Progress) -> Finished:
+def _run(
+    job: LocalJob, prepared: Prepared, invocation: contract.Invocation, limits: Limits, progress: Progress
+) -> Finished:
     """Run the job, and show each line of its log as a note."""
     follower, last_tail = LogFollower(), ""
 
@@ -201,8 +192,7 @@ def _run(job: LocalJob, prepared: Prepared, document: JobDocument, limits: Limit
         for line in follower.news(tail, is_final=is_final):
             progress.note(line.rstrip("\r\n").expandtabs())
 
-    invocation = contract.Invocation.of(document)
-    finished = job.run(prepared, invocation, limits, show)
+    finished = job.run(prepared, invocation, limits, limits.cpus, show)
     show(last_tail, is_final=True)
     return finished
 
@@ -224,8 +214,5 @@ def _copy_outputs(job: LocalJob, limits: Limits, target: Path) -> list[str]:
     for folder, found in saved.find(job.layout, saved.EVERYTHING, limits.disk_bytes):
         warnings += saved.warnings(found)
         for output in found.files:
-            path = target / output.path.removeprefix(SAVED)
-            path.parent.mkdir(parents=True, exist_ok=True)
-            with outputs.opened(folder, output) as fd, open(fd, "rb", closefd=False) as file, path.open("xb") as copy:
-                shutil.copyfileobj(file, copy)
+            outputs.copy(folder, output, target / output.path.removeprefix(SAVED))
     return warnings

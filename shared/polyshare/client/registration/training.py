@@ -22,10 +22,10 @@ from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.manifest import commitment
-from polyshare.domain.program import check_arguments, check_program
+from polyshare.domain.program import check_arguments, check_program, check_seed
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
-from polyshare.domain.signature import ARGUMENTS_FIELD, arguments_digest, training_root
+from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid
 from polyshare.sandbox import definitions
@@ -77,7 +77,9 @@ def plan(connection: Connection, training: Training, code: Code, details: Detail
     request = _request(connection, training, details, defaults)
     if sources:
         check_program(request.program, {file.path for file in sources})
-    check_arguments(request.arguments, request.image, has_source=bool(sources or request.source))
+    has_source = bool(sources or request.source)
+    check_arguments(request.arguments, request.image, has_source=has_source)
+    check_seed(request.seed, request.image, has_source=has_source)
     return TrainingPlan(request, details, sources, requirements, earlier)
 
 
@@ -102,6 +104,8 @@ def add_model(
             metadata = dict(details.metadata)
             if request.arguments:
                 metadata[ARGUMENTS_FIELD] = arguments_digest(request.arguments)
+            if request.seed is not None:
+                metadata[SEED_FIELD] = request.seed
             request.metadata = signed("model", owner, name, metadata, lambda: root, details.sign)
         return submit(connection, "register_model", "/", request, files, progress)
 

@@ -45,7 +45,7 @@ def main() -> None:
         sys.exit(
             f"the network of this pod is still open after {PATIENCE:.0f} s: does the cluster enforce NetworkPolicy?"
         )
-    print(json.dumps(machine_class(int(sys.argv[1]))))
+    print(json.dumps(machine_class(int(sys.argv[1]), len(os.sched_getaffinity(0)))))
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from . import arguments, child, install, notices, package, tensorflow_seed
+from . import arguments, child, install, notices, package, repeatable
 from .observation import Observation
 from .plan import Plan
 from .working_folder import WorkingFolder
@@ -37,8 +37,7 @@ def main(mode: str, *command: str) -> None:
 
 def _train(plan: Plan, installed: Path, started: float) -> None:
     line = _source_command(plan.program, installed, plan.arguments, revision=3)
-    shutil.copyfile(tensorflow_seed.__file__, installed / "_polyshare_seed.py")
-    install.at_startup(installed, "import _polyshare_seed\n_polyshare_seed.install()\n")
+    _make_repeatable(installed)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
     working_folder = WorkingFolder(Path.cwd())
     with _starting(line[0]):
@@ -52,6 +51,13 @@ def _train(plan: Plan, installed: Path, started: float) -> None:
     if observation is not None:
         elapsed = time.monotonic() - started
         observation.finish(plan.wall_seconds - elapsed, plan.memory_bytes)
+
+
+def _make_repeatable(installed: Path) -> None:
+    claims = installed.with_name(".polyshare-seeds")
+    claims.mkdir()
+    shutil.copyfile(repeatable.__file__, installed / "_polyshare_repeatable.py")
+    install.at_startup(installed, f"import _polyshare_repeatable\n_polyshare_repeatable.install({str(claims)!r})\n")
 
 
 @contextmanager

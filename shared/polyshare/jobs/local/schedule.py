@@ -10,6 +10,7 @@ from pathlib import Path
 
 from polyshare.domain.assets import Action
 from polyshare.jobs.local.spool import SpooledJob
+from polyshare.jobs.sizing import default_cores
 from polyshare.jobs.steps import TRANSLATION_RUNS
 
 _INGESTS = 2  # at a time
@@ -109,7 +110,7 @@ class Schedule:
         """The requested number, else as many as suit the inputs, up to half of the machine. Load has no influence."""
         if entry.is_ingest:
             return 0
-        default = min(int(entry.job.requires.get("useful_cpus", 1)), max(1, len(self._cores) // 2))
+        default = default_cores(int(entry.job.requires.get("useful_cpus", 1)), len(self._cores))
         return min(int(entry.job.requires.get("cpus", default)), len(self._cores))
 
     def _grant(self, entry: SpooledJob, idle: Mapping[int, int]) -> Allocation:

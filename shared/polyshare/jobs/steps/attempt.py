@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,7 +22,7 @@ from polyshare.jobs.record import RunRecord
 from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter
 from polyshare.jobs.steps.place import Place, log_path
-from polyshare.sandbox import environment, gpus
+from polyshare.sandbox import environment
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
 
 _ENTRY_FIELDS = ("path", "size", "digest", "parts")
@@ -209,9 +210,8 @@ class Attempt:
         return BASE + channel
 
     def _new_record(self) -> RunRecord:
-        machine = environment.machine_class(self.limits.cpus)
-        if self.place.gpus and (found := gpus.models()):
-            machine |= {"accelerator": found[0], "driver": found[1]}
+        cores = len(self.place.cores_for(self.limits.cpus)) or None
+        machine = environment.machine_class(self.limits.cpus, cores, with_gpus=bool(self.place.gpus))
         return RunRecord(
             self.job.id,
             self.job.attempt,
@@ -222,6 +222,8 @@ class Attempt:
             program=self.document.program or "",
             arguments=self.document.arguments,
             contract=self.document.contract,
+            seed=self.document.seed,
+            machine_cores=os.cpu_count() if self.place.cores else None,
             parameters=dict(self.document.parameters),
             limits=self.limits,
             inputs=dict(self.document.inputs),

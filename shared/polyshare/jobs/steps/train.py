@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
+
+from msgspec.structs import asdict
 
 from polyshare.api import CompleteJob, JobDocument
 from polyshare.domain.manifest import Entry
@@ -12,7 +14,6 @@ from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, SAVED_CHE
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import contract, files, packages, results, saved
 from polyshare.jobs.steps.attempt import Attempt
-from polyshare.sandbox import gpus
 from polyshare.sandbox.run import Finished, Run
 
 
@@ -43,16 +44,16 @@ def prepare(attempt: Attempt) -> PreparedTraining:
     document, layout, record = attempt.document, attempt.layout, attempt.record
     prepared = attempt.prepare()
     layout.make()
-    invocation = contract.Invocation.of(document)
+    invocation = contract.Invocation.of(asdict(document))
     channels = attempt.fetch_inputs()
-    run = contract.training(prepared, layout, invocation, channels, attempt.limits, attempt.log)
-    run = replace(run, cores=attempt.place.cores_for(attempt.limits.cpus))
+    cores = attempt.place.cores_for(attempt.limits.cpus)
+    run = contract.training(
+        prepared, layout, invocation, channels, attempt.limits, attempt.log, cores=cores, devices=attempt.place.gpus
+    )
     record.resumed_from = _restore_checkpoints(attempt)
     record.wheels = packages.installed(prepared, layout)
     if not layout.has_packages:
         record.warnings = packages.not_installed(layout.code, prepared.reference)
-    if attempt.place.gpus:
-        run = gpus.granted(run, attempt.place.gpus)
     return PreparedTraining(run, document, record.begun())
 
 

@@ -101,6 +101,7 @@ def _add_request(document: JobDocument, request: JobRequest) -> None:
         document.contract = request.get("contract", 1)
         document.arguments = request.get("arguments", [])
         document.observe = request.get("observe", True)
+        document.seed = request.get("seed")
     elif request["schema"] == TRANSLATION_SCHEMA:
         document.gate = document.verifier = request["gate"]
         document.translate = {name: request.get(name) for name in _TRANSLATION_OPTIONS if name in request}

@@ -13,10 +13,10 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
 from polyshare.domain.channels import check_channels
-from polyshare.domain.job_request import CONTRACT_REVISION, TRAINING_SCHEMA, GpuChoice, TrainingCode, TrainingRequest
+from polyshare.domain.job_request import TRAINING_SCHEMA, GpuChoice, TrainingRequest, seed_or_random, training_code
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
-from polyshare.domain.program import check_arguments, check_program
+from polyshare.domain.program import check_arguments, check_program, check_seed
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.operations.registration import job_limits
@@ -51,22 +51,18 @@ def register_model(
     if source.entries:
         check_program(body.program, None if source.is_packed else {entry.path for entry in source.entries})
     check_arguments(body.arguments, body.image, has_source=bool(source.entries))
+    check_seed(body.seed, body.image, has_source=bool(source.entries))
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
     _check_repeated(ports, body, linked)
     environment = pin(ports, caller, body.image)
-    code: TrainingCode = {"program": None}
-    if source.entries:
-        code = {"program": body.program, "contract": CONTRACT_REVISION}
-    if body.arguments:
-        code["arguments"] = body.arguments
-    if not body.observe:
-        code["observe"] = False
+    program = body.program if source.entries else None
+    seed = seed_or_random(body.seed, ports.random.bytes)
     request: TrainingRequest = {
         "schema": TRAINING_SCHEMA,
         "environment": environment,
-        **code,
+        **training_code(environment, program, body.arguments, seed, observe=body.observe),
         "parameters": parameters,
         "inputs": {channel: commitment_of(parent) for channel, parent in linked.items()},
         "limits": limits,

@@ -597,23 +597,27 @@ function checkAttestations(document, signers, state) {
   const shown = [...known].filter(([digest]) => recorded.has(digest)).map(([, one]) => one)
   const trusted = Object.values(signers).map((line) => hex(keyOf(line)))
   const owners = new Map()
-  const named = { MATCH: new Set(), MISMATCH: new Set(), 'DIFFERENT-ENVIRONMENT': new Set() }
+  const named = { MATCH: new Set(), 'SAME-MODEL': new Set(), MISMATCH: new Set(), 'DIFFERENT-ENVIRONMENT': new Set() }
   for (const { organisation, outcome, machine, detail, signature } of shown) {
     const signed = utf8(canonical({ asset: document.address.toLowerCase(), organisation, outcome, machine, detail }))
     const key = signature ? hex(signerOf(signature, signed)) : null
     if (trusted.length && !trusted.includes(key)) continue
     if (key && !owners.has(key)) owners.set(key, organisation)
-    named[outcome].add(key ? owners.get(key) : organisation)
+    const isSameModel = outcome === 'DIFFERENT-ENVIRONMENT' && detail.startsWith('SAME-MODEL: ')
+    named[isSameModel ? 'SAME-MODEL' : outcome].add(key ? owners.get(key) : organisation)
   }
   if (!recorded.size) return null
   const against = named.MISMATCH
   const same = new Set([...named.MATCH].filter((one) => !against.has(one)))
   const isOwn = same.delete(document.organisation)
-  const unsigned = [...same, ...against].filter((one) => ![...owners.values()].includes(one))
+  const sameModel = new Set([...named['SAME-MODEL']].filter((one) => !against.has(one) && !same.has(one)))
+  sameModel.delete(document.organisation)
+  const unsigned = [...same, ...sameModel, ...against].filter((one) => ![...owners.values()].includes(one))
   const hidden = recorded.size - shown.length
   const detail = [
     `by ${few(same)}, contradicted by ${few(against)}`,
     ...(isOwn ? ['also by its own organisation'] : []),
+    ...(sameModel.size ? [`the same model in other bytes: by ${few(sameModel)}`] : []),
     ...(unsigned.length ? [`unsigned: ${few(new Set(unsigned))}`] : []),
     ...(hidden ? [`${hidden} more on the ledger, which this document doesn't have`] : []),
   ].join('; ')

@@ -1,0 +1,108 @@
+"""Pairs the registered files with the repeated ones, and says how each pair differs."""
+
+from __future__ import annotations
+
+import enum
+import re
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+from polyshare.client.repetition.stamps import Stamps, without_stamps
+from polyshare.jobs.launcher.file_kinds import Kind, kind_of
+from polyshare.translation import observed
+
+_REPORT = re.compile(r"(metrics?|trainer_state)\.json$")  # these have durations
+
+
+class Difference(enum.StrEnum):
+    MOVED = "the same bytes under another path"
+    STAMPS = "differs only in times and random ids"
+    LOG = "a log or data, which was not compared"
+    TRANSLATED = "other bytes with the same translation"
+    BESIDE = "other bytes beside the model, which were not compared"
+    BYTES = "other bytes"
+    ONLY_REGISTERED = "not in the repetition"
+    ONLY_REPEATED = "only in the repetition"
+
+
+@dataclass(frozen=True, slots=True)
+class Folder:
+    """A model's files on this machine."""
+
+    root: Path
+    digests: Mapping[str, str]  # by path
+
+    def kind(self, path: str) -> Kind:
+        if path.startswith(f"{observed.FOLDER}/"):
+            return Kind.DESCRIPTION
+        return Kind.LOG if _REPORT.search(path) else kind_of(self.root, PurePosixPath(path))
+
+
+@dataclass(slots=True)
+class Pair:
+    """A path is empty if that side lacks the file."""
+
+    registered: str
+    repeated: str
+    kind: Kind
+    difference: Difference | None  # None for the same bytes under the same path
+
+    @property
+    def path(self) -> str:
+        return self.registered or self.repeated
+
+    @property
+    def is_unexplained(self) -> bool:
+        return self.difference in (Difference.BYTES, Difference.ONLY_REGISTERED, Difference.ONLY_REPEATED)
+
+
+def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
+    """All files of both folders. The repetition decides the kind of a file, because nobody could tamper with it."""
+    has_model = any(repeated.kind(path) in (Kind.MODEL, Kind.UNKNOWN) for path in repeated.digests)
+    pairs = []
+    for theirs, ours in _paired(registered, repeated):
+        kind = repeated.kind(ours) if ours else registered.kind(theirs)
+        difference: Difference | None
+        if not ours:
+            difference = Difference.ONLY_REGISTERED
+        elif not theirs:
+            difference = Difference.ONLY_REPEATED
+        elif registered.digests[theirs] == repeated.digests[ours]:
+            difference = None if theirs == ours else Difference.MOVED
+        elif stamps.are_only_difference(registered.root / theirs, repeated.root / ours):
+            difference = Difference.STAMPS
+        elif has_model and kind in (Kind.LOG, Kind.DATA):
+            difference = Difference.LOG
+        else:
+            difference = Difference.BYTES
+        pairs.append(Pair(theirs, ours, kind, difference))
+    return sorted(pairs, key=lambda pair: pair.path)
+
+
+_Key = Callable[[Folder, str], Hashable]
+_KEYS: tuple[_Key, ...] = (  # the surest first; None pairs nothing
+    lambda _, path: path,
+    lambda folder, path: (without_stamps(path), folder.digests[path]),
+    lambda _, path: without_stamps(path),
+    lambda _, path: without_stamps(path.rpartition("/")[2]) if "/" in path else None,  # in a folder of a random name
+    lambda folder, path: folder.digests[path] if folder.kind(path) is Kind.MODEL else None,
+)
+
+
+def _paired(registered: Folder, repeated: Folder) -> Iterator[tuple[str, str]]:
+    theirs, ours = set(registered.digests), set(repeated.digests)
+    for key in _KEYS:
+        waiting: dict[Hashable, list[str]] = defaultdict(list)
+        for path in sorted(ours, reverse=True):
+            waiting[key(repeated, path)].append(path)
+        waiting.pop(None, None)
+        for path in sorted(theirs):
+            if partners := waiting.get(key(registered, path)):
+                partner = partners.pop()
+                theirs.remove(path)
+                ours.remove(partner)
+                yield path, partner
+    yield from ((path, "") for path in theirs)
+    yield from (("", path) for path in ours)

@@ -1,0 +1,120 @@
+"""Decides whether files with other bytes are the same model.
+
+Stamps explain most differences. For the rest, both sides are translated here: translations are canonical, so equal
+ONNX bytes and equal preprocessing show the same model.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from polyshare.client.repetition.files import Difference, Folder, Pair
+from polyshare.errors import Invalid
+from polyshare.hardware.run import read_certificate
+from polyshare.jobs.launcher.file_kinds import Kind
+from polyshare.translation import isolated_find
+from polyshare.translation.runs import LimitExceeded, TranslationFailed
+from polyshare.translation.translators import NativeModel
+
+Translate = Callable[[Path, str | None, Mapping[str, Any] | None], Path]  # from a folder, a file and a signature
+Distance = Callable[[Path, Path], str]  # of two translations' answers, as a sentence
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    is_same: bool
+    shown: list[str]  # sentences
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    """`file` and `signature` are those of the model's registered translation, if it needed any."""
+
+    registered: Folder
+    repeated: Folder
+    pairs: list[Pair]
+    translate: Translate
+    distance: Distance
+    file: str | None = None
+    signature: Mapping[str, Any] | None = None
+
+    def decide(self) -> Finding:
+        """Also updates the differences of the pairs. Raises Unavailable or LimitExceeded if this machine can't tell."""
+        if not any(pair.is_unexplained for pair in self.pairs):
+            return Finding(True, ["the model's files are equal, apart from times and random ids"])
+        try:
+            return self._by_translations()
+        except LimitExceeded:
+            raise
+        except (Invalid, TranslationFailed) as error:
+            return Finding(False, [f"the answers can't be compared without a translation: {error.message[:300]}"])
+
+    def _by_translations(self) -> Finding:
+        shown = []
+        file, signature = self.file, self.signature
+        while True:
+            finding = self._compare(file, signature)
+            shown += finding.shown
+            if not finding.is_same:
+                return Finding(False, shown)
+            further = next((pair for pair in self.pairs if pair.is_unexplained and pair.kind is Kind.MODEL), None)
+            if further is None:
+                break
+            file, signature = self._model_with(further), None
+            if file is None:
+                return Finding(False, [*shown, f"{further.path} differs too, and is part of no translation"])
+        for pair in self.pairs:
+            if pair.is_unexplained:
+                pair.difference = Difference.BESIDE
+        return Finding(True, shown)
+
+    def _compare(self, file: str | None, signature: Mapping[str, Any] | None) -> Finding:
+        """Translate one registered model, and its counterpart."""
+        native = isolated_find.find(self.registered.root, file, signature)
+        own_signature = signature and self._with_own_paths(signature)
+        ours = self.translate(self.repeated.root, self._with_own_paths(file), own_signature)
+        theirs = self.translate(self.registered.root, file, signature)
+        their_result, our_result = (read_certificate(one / "certificate.json") for one in (theirs, ours))
+        name = "the model" if native.file == "." else native.file
+        if (their_result.onnx.digest, their_result.onnx.data) != (our_result.onnx.digest, our_result.onnx.data):
+            return Finding(False, [f"{name} translates to another ONNX file", self.distance(theirs, ours)])
+        if their_result.rules() != our_result.rules():
+            return Finding(False, [f"{name} translates to the same ONNX file, but with other preprocessing or classes"])
+        for pair in self.pairs:
+            if pair.difference is Difference.BYTES and _is_part(pair.registered, native):
+                pair.difference = Difference.TRANSLATED
+        return Finding(True, [f"{name} translates to the same ONNX file ({our_result.onnx.digest}) and preprocessing"])
+
+    def _model_with(self, pair: Pair) -> str | None:
+        """The file or folder of the model that a differing file belongs to."""
+        if pair.difference is not Difference.BYTES:
+            return None
+        for place in (pair.registered, str(PurePosixPath(pair.registered).parent)):
+            with suppress(Invalid):
+                if _is_part(pair.registered, isolated_find.find(self.registered.root, place)):
+                    return place
+        return None
+
+    def _with_own_paths(self, value: Any) -> Any:
+        """A path or a signature of the registered model, with the paths that its files have in the repetition."""
+        if isinstance(value, Mapping):
+            return {name: self._with_own_paths(inner) for name, inner in value.items()}
+        if isinstance(value, list):
+            return list(map(self._with_own_paths, value))
+        for pair in self.pairs:
+            theirs, ours = PurePosixPath(pair.registered), PurePosixPath(pair.repeated)
+            if pair.repeated and theirs != ours and value in (str(theirs), str(theirs.parent)):
+                return str(ours if value == str(theirs) else ours.parent)
+        return value
+
+
+def _is_part(path: str, native: NativeModel) -> bool:
+    """Whether a translation is made from this file."""
+    steps = native.signature.stated.get("steps") or []
+    used = [step.get("file") for step in steps if isinstance(step, dict)]
+    used += native.observed.used if native.observed else []
+    return path in used or native.file in (path, str(PurePosixPath(path).parent))

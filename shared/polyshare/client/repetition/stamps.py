@@ -1,0 +1,107 @@
+"""Compares files apart from their stamps: the time of saving, and random ids. No file is loaded as a model.
+
+A time counts only where the repetition has its own time, so that a changed date or number of the model is no stamp.
+Ids must be replaced one for one, because they can link the parts of a model.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import zipfile
+import zlib
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import IO
+
+_CLOCK = rb"[T @_/-]\d\d[-:_]?\d\d(?:[-:_]?\d\d(?:[.,]\d{3,9})?)?"
+_TIMES = (
+    rb"20\d\d[-_/]?[01]\d[-_/]?[0-3]\d(?:" + _CLOCK + rb"|\d{6})?",
+    rb"[A-Z][a-z]{2}[0-3]\d" + _CLOCK,  # as TensorBoard names its folders
+    rb"[12]\d{9}(?:\d{3}|\.\d+)?",  # Unix seconds or milliseconds
+)
+_IDS = (
+    rb"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
+    rb"[0-9a-f]{32}(?![0-9a-f])",
+    rb"0x[0-9a-f]{12}",  # an object's address
+    rb"(?:9|1[0-4])\d{13}",  # the same, as id() returns it
+)
+_STAMP = re.compile(rb"(?<!\d)(?<!\d\.)(?:(%b)|(%b))(?!\d)" % (b"|".join(_IDS), b"|".join(_TIMES)))
+_ZIP, _GZIP = b"PK\x03\x04", b"\x1f\x8b"
+_MAX_BYTES = 64 * 1024**2  # of a file or a member in which stamps are searched
+_HOUR, _DAY = 3600, 86_400
+
+_Ids = set[tuple[bytes, bytes]]  # each registered id of a file, with the repeated one in its place
+
+
+def without_stamps(path: str) -> bytes:
+    return _STAMP.sub(b"*", path.encode())
+
+
+class Stamps:
+    """The stamps of one repetition, which ran between two Unix times."""
+
+    def __init__(self, started: float, ended: float) -> None:
+        self._seconds = range(int(started), int(ended) + 1)
+        hours = range(int(started) - _DAY, int(ended) + _DAY, _HOUR)  # the program can use any time zone
+        days = {datetime.fromtimestamp(hour, UTC) for hour in hours}
+        self._days = tuple({day.strftime(form).encode() for day in days for form in ("%Y%m%d", "%b%d")})
+
+    def are_only_difference(self, registered: Path, repeated: Path) -> bool:
+        """Whether two files are equal apart from stamps. Zip archives are compared member by member."""
+        with registered.open("rb") as first, repeated.open("rb") as second:
+            if first.peek().startswith(_ZIP) and second.peek().startswith(_ZIP):
+                return self._are_like_archives(first, second)
+            return self._are_like_streams(first, second, max(registered.stat().st_size, repeated.stat().st_size), set())
+
+    def _are_like_archives(self, registered: IO[bytes], repeated: IO[bytes]) -> bool:
+        ids: _Ids = set()
+        try:
+            with zipfile.ZipFile(registered) as theirs, zipfile.ZipFile(repeated) as ours:
+                if theirs.infolist()[0].header_offset:  # another reader would take what stands before the archive
+                    return False
+                for their, our in zip(theirs.infolist(), ours.infolist(), strict=True):
+                    if not self._are_like(their.filename.encode(), our.filename.encode(), ids):
+                        return False
+                    if their.file_size > max(our.file_size, _MAX_BYTES):
+                        return False
+                    with theirs.open(their) as first, ours.open(our) as second:
+                        if not self._are_like_streams(first, second, our.file_size, ids):
+                            return False
+        except (zipfile.BadZipFile, zlib.error, ValueError, IndexError, RuntimeError, EOFError, OSError):
+            return False
+        return True
+
+    def _are_like_streams(self, theirs: IO[bytes], ours: IO[bytes], size: int, ids: _Ids) -> bool:
+        if size > _MAX_BYTES:
+            return _digest(theirs) == _digest(ours)
+        return self._are_like(_without_gzip_time(theirs.read()), _without_gzip_time(ours.read()), ids)
+
+    def _are_like(self, theirs: bytes, ours: bytes, ids: _Ids) -> bool:
+        if theirs == ours:
+            return True
+        their_parts, our_parts = _STAMP.split(theirs), _STAMP.split(ours)  # a text, an id and a time, in turns
+        if their_parts[::3] != our_parts[::3]:
+            return False
+        for their, our in zip(their_parts[2::3], our_parts[2::3], strict=True):
+            if their != our and not (their and our and self._is_own_time(our)):
+                return False
+        ids.update(pair for pair in zip(their_parts[1::3], our_parts[1::3], strict=True) if all(pair))
+        return len(ids) == len({their for their, _ in ids}) == len({our for _, our in ids})
+
+    def _is_own_time(self, stamp: bytes) -> bool:
+        if re.sub(rb"[-_/]", b"", stamp).startswith(self._days):
+            return True
+        seconds = stamp[:10]
+        return seconds.isdigit() and int(seconds) in self._seconds
+
+
+def _without_gzip_time(data: bytes) -> bytes:
+    return data[:4] + data[8:] if data.startswith(_GZIP) else data
+
+
+def _digest(file: IO[bytes]) -> bytes:
+    digest = hashlib.sha256()
+    while chunk := file.read(1024**2):
+        digest.update(chunk)
+    return digest.digest()

@@ -1,0 +1,150 @@
+"""Makes a training's Python processes repeatable: it seeds the usual generators, and fixes the order of files.
+
+The launcher copies this module to the training's packages, and each process calls `install` before any code of the
+program. So the program's own seeds replace these.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import importlib.util
+import itertools
+import os
+import random
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+SEED = "POLYSHARE_SEED"  # the variable with the training's seed
+_SEEDS = 2**31  # every library accepts a smaller number
+_listdir = os.listdir
+_scandir = os.scandir
+
+
+def install(claims: str) -> None:
+    """`claims` is a folder that all processes of the training share."""
+    _fix_order_of_files()
+    generators = _Generators(_own_seed(int(os.environ.get(SEED, "0")), claims))
+    seeders = {"numpy.random": generators.seed_numpy, "torch": generators.seed_torch, "tensorflow": generators.seed_tf}
+    sys.meta_path.insert(0, _Finder(seeders))
+    os.register_at_fork(before=generators.before_fork, after_in_child=generators.after_fork)
+
+
+def _own_seed(seed: int, claims: str) -> int:
+    """The training's seed for its first process. The others, such as workers, must not draw the same numbers."""
+    if _claim(claims, "first"):
+        return seed
+    command = _digest(repr((sys.orig_argv, os.environ.get("RANK"))))  # workers start in any order
+    turn = next(turn for turn in itertools.count() if _claim(claims, f"{command}-{turn}"))
+    return _digest(f"{seed} {command} {turn}") % _SEEDS
+
+
+def _claim(folder: str, name: str) -> bool:
+    """Whether this process is the first to use a name."""
+    try:
+        os.symlink(name, os.path.join(folder, name))
+    except FileExistsError:
+        return False
+    return True
+
+
+def _digest(text: str | bytes) -> int:
+    return int.from_bytes(hashlib.sha256(os.fsencode(text)).digest()[:8])
+
+
+class _Generators:
+    def __init__(self, seed: int) -> None:
+        self._seed = seed
+        self._entropy = random.Random(f"entropy {seed}")  # noqa: S311 - in place of the system's
+        self._for_child = 0
+        random.seed(seed)
+
+    def seed_numpy(self, module: ModuleType) -> None:
+        module.seed(self._seed)
+        # The source of default_rng() and RandomState() without a seed, since numpy 1.17. numpy has no setting for it.
+        module.bit_generator.randbits = self._entropy.getrandbits
+
+    def seed_torch(self, module: ModuleType) -> None:
+        module.manual_seed(self._seed)
+
+    def seed_tf(self, module: ModuleType) -> None:
+        """With TF_DETERMINISTIC_OPS, TensorFlow refuses random operations without a seed."""
+        module.random.set_seed(self._seed)
+
+    def before_fork(self) -> None:
+        self._for_child = self._entropy.getrandbits(64)
+
+    def after_fork(self) -> None:
+        """Python has just seeded `random` from the system, so that each child draws other numbers."""
+        self._entropy.seed(f"entropy {self._for_child}")
+        random.seed(self._for_child)
+
+
+class _Finder:
+    """Lets the other finders find a module, and adds a step to its loader."""
+
+    def __init__(self, steps: Mapping[str, Callable[[ModuleType], None]]) -> None:
+        self._steps = steps
+        self._searching: set[str] = set()
+
+    def find_spec(self, name: str, _path: object = None, _target: object = None, /) -> ModuleSpec | None:
+        if name not in self._steps or name in self._searching:
+            return None
+        self._searching.add(name)
+        try:
+            spec = importlib.util.find_spec(name)
+        finally:
+            self._searching.discard(name)
+        if spec is None or spec.loader is None:
+            return spec
+        execute = spec.loader.exec_module
+
+        def execute_and_seed(module: ModuleType) -> None:
+            execute(module)
+            with suppress(AttributeError):  # a user's own module can have this name
+                self._steps[name](module)
+
+        spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
+        return spec
+
+
+def _fix_order_of_files() -> None:
+    """Each file system lists a folder in its own order. A sorted order would change programs that split by position."""
+    for function in (listdir, scandir):
+        function.__module__ = "os"  # for pickle
+        os.supports_fd.add(function)
+        setattr(os, function.__name__, function)
+
+
+def listdir(path: Any = None) -> list[Any]:
+    return sorted(_listdir(path), key=_digest)
+
+
+def scandir(path: Any = None) -> _Entries:
+    with _scandir(path) as entries:
+        return _Entries(iter(sorted(entries, key=lambda entry: _digest(entry.name))))
+
+
+class _Entries:
+    """An iterator like that of os.scandir."""
+
+    def __init__(self, entries: Iterator[os.DirEntry[Any]]) -> None:
+        self._entries = entries
+
+    def __iter__(self) -> _Entries:
+        return self
+
+    def __next__(self) -> os.DirEntry[Any]:
+        return next(self._entries)
+
+    def __enter__(self) -> _Entries:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        self._entries = iter(())

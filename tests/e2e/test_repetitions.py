@@ -1,0 +1,149 @@
+"""Users' own programs, repeated on a running stack."""
+
+import json
+import os
+import shutil
+import subprocess
+from dataclasses import dataclass
+
+import pytest
+
+from polyshare.errors import Mismatch
+from polyshare.verify.document import signed_by
+from tests.support import releases
+from tests.support.machine import Machine, wait_until
+from tests.support.parcels import write
+
+pytestmark = pytest.mark.slow
+
+WORLD = """
+import glob, json, os, random, sys, numpy as np
+files = glob.glob("/opt/ml/input/**", recursive=True) + glob.glob("/opt/ml/code/**", recursive=True)
+world = dict(
+    cores=len(os.sched_getaffinity(0)), environ=dict(os.environ), argv=sys.argv, folder=os.getcwd(), files=files,
+    configuration=[open(path).read() for path in files if path.endswith(".json")],
+    numbers=[random.random(), np.random.rand(), np.random.default_rng().random(), np.random.RandomState().rand()],
+)
+np.random.seed(5)
+json.dump(dict(world, own=np.random.rand()), open("/opt/ml/model/world.json", "w"), sort_keys=True)
+"""
+RIDGE = """
+import os, time, joblib, pandas
+from sklearn.linear_model import Ridge
+rows = pandas.read_csv("/opt/ml/input/data/train/rows.csv")
+model = Ridge().fit(rows[["a", "b"]], rows.y)
+{}
+os.makedirs(folder := time.strftime("runs/%Y-%m-%d/%H-%M-%S"))
+joblib.dump(model, folder + "/model.pkl")
+"""
+
+
+@dataclass
+class Trainer:
+    stack: Machine
+    command: tuple
+
+    def train(self, program, *options):
+        write(self.stack.home / "repeated-code", {"train.py": program})
+        return json.loads(self.stack.polyshare(*self.command, "--json", *options).stdout)
+
+    def world(self, model):
+        self.stack.polyshare("fetch", model, "-o", model)
+        return json.loads((self.stack.home / model / "world.json").read_text())
+
+
+@pytest.fixture(scope="module")
+def trainer(stack, tmp_path_factory):
+    rows = "a,b,y\n" + "".join(f"{i},{i * i % 7},{i + i % 3}\n" for i in range(80))
+    paths = ("train/rows.csv", "test/rows.csv", "validation/rows.csv", *(f"train/{i}.md" for i in range(9)))
+    folder = write(tmp_path_factory.mktemp("rows"), {path: rows if ".csv" in path else path for path in paths})
+    dataset = stack.json("dataset", "add", str(folder), "--visibility=public")["id"]
+    options = "--dataset", dataset, "--image=uv:sklearn", "--source=repeated-code", "--no-translate", "--follow"
+    return Trainer(stack, ("model", "add", *options))
+
+
+def test_job_trial_and_repetition_show_a_program_the_same_world(trainer, stack, tmp_path):
+    dataset = trainer.command[3]
+    options = "--cpus=1", "--seed=7", "--param=rate=2", f"--input=validation={dataset}", "--", "fit"
+    model = trainer.train(WORLD, *options)["id"]
+    trainer.train(WORLD, "--trial", f"-o{tmp_path}", *options)
+    world = trainer.world(model)
+    assert json.loads((tmp_path / "model/world.json").read_text()) == world
+    assert (world["cores"], world["environ"]["POLYSHARE_SEED"]) == (1, "7")
+    assert stack.json("reproduce", model)["found"]["outcome"] == "MATCH"
+
+
+def test_each_training_gets_a_seed_and_the_programs_own_wins(trainer, stack, tmp_path):
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "key"], check=True)
+    first, second = (trainer.train(WORLD)["id"] for _ in range(2))
+    like = trainer.train(WORLD, "--like", first, f"--sign={tmp_path / 'key'}")["id"]
+    worlds = list(map(trainer.world, (first, second, like)))
+    assert set(worlds[0]["numbers"]).isdisjoint(worlds[1]["numbers"])
+    assert worlds[0]["own"] == worlds[1]["own"]
+    assert worlds[2] == worlds[0]
+    with stack.client() as client:
+        document = client.document(like)
+    document.request.request["seed"] += 1
+    with pytest.raises(Mismatch, match="another seed"):
+        signed_by(document)
+    assert "--param seed=3" in stack.polyshare(*trainer.command[:5], "--seed=3", expect=1).stderr
+
+
+def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, stack):
+    program = RIDGE.format("model.saved = time.strftime('%Y-%m-%d %H:%M:%S'); time.sleep(1)")
+    model = trainer.train(program, "--visibility=public")["id"]
+    stack.polyshare("login", "--user", "pat", "--organisation", "repeater", "--save", "repeater.json")
+    found = stack.polyshare("reproduce", model, "--attest", environ={"POLYSHARE_CONFIG": "repeater.json"}).stdout
+    assert "model.pkl: differs only in times and random ids" in found
+    assert "SAME-MODEL: " in found
+
+    def claim(environ):
+        claims = json.loads(stack.polyshare("verify", model, "--json", environ=environ).stdout)["claims"]
+        return next(((one["outcome"], one["detail"]) for one in claims if one["name"] == "reproduced"), None)
+
+    stack.polyshare("fetch", model, "-o", model)
+    wait_until(lambda: claim({}))
+    assert "the same model in other bytes: by 1 (repeater)" in claim({})[1]
+    for number in (2, 5):
+        assert claim(releases.environ(releases.RELEASES[number])) == ("open", "by nobody, contradicted by nobody")
+
+
+def test_equal_translations_show_the_same_model(trainer, stack):
+    model = trainer.train(RIDGE.format("model.seconds = time.perf_counter()"))["id"]
+    found = stack.json("reproduce", model)["found"]
+    assert found["outcome"] == "SAME-MODEL"
+    assert "model.pkl translates to the same ONNX file (sha256:" in found["shown"][0]
+
+
+def test_one_changed_weight_is_a_mismatch_that_explains_itself(trainer, stack):
+    model = trainer.train(RIDGE.format("model.coef_[1] += int.from_bytes(os.urandom(4)) / 2**32"))["id"]
+    found = stack.polyshare("reproduce", model, expect=1).stdout
+    assert "model.pkl: other bytes\n" in found
+    assert "on 80 registered rows, the answers differ by up to " in found
+    assert "likely cause: train.py:6 draws random numbers from the system" in found
+
+
+def with_gpu(home, name):
+    """A machine with the device files and the nvidia-smi of a GPU. No GPU takes part."""
+    smi = write(home / name, {"nvidia-smi": f"#!/bin/sh\necho '{name}, 580.1'"}) / "nvidia-smi"
+    smi.chmod(0o755)
+    devices = [word for device in ("nvidia0", "nvidia-uvm") for word in ("--dev-bind", "/dev/null", f"/dev/{device}")]
+    prefix = [shutil.which("bwrap"), "--dev-bind", "/", "/", "--dev", "/dev", *devices]
+    return Machine(home, prefix=prefix, PATH=f"{smi.parent}:{os.environ['PATH']}")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can add device files for a whole registry")
+def test_training_on_a_gpu_is_repeated_on_the_same_class(tmp_path):
+    program = "import os; print(os.path.exists('/dev/nvidia0'), file=open('/opt/ml/model/gpu', 'w'))"
+    write(tmp_path, {"train.py": program, "rows.csv": "a\n1\n"})
+    with with_gpu(tmp_path, "Tesla T4").running() as machine:
+        dataset = machine.json("dataset", "add", "rows.csv")["id"]
+        options = "--image=uv:sklearn", "--source=train.py", "--gpus=1", "--no-translate", "--follow"
+        model = machine.json("model", "add", "--dataset", dataset, *options)["id"]
+        machine.polyshare("fetch", model, "-o", "model")
+        assert (tmp_path / "model/gpu").read_text() == "True\n"
+        found = machine.json("reproduce", model)["found"]
+        assert (found["outcome"], found["differs"], found["machine"]["accelerator"]) == ("MATCH", {}, "Tesla T4")
+        other = with_gpu(tmp_path, "NVIDIA L4").json("reproduce", model)["found"]
+        assert other["differs"] == {"accelerator": "Tesla T4, not NVIDIA L4"}
+        assert "on a machine with Tesla T4" in Machine(tmp_path).polyshare("reproduce", model, expect=1).stderr
