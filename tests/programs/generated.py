@@ -120,6 +120,7 @@ TORCH_PREPARES = {
     "table": ("raw", _TABLE.format("x")),
     "scaled table": ("prepared", _TABLE.format("(x - x.mean(0)) / x.std(0)")),
     "crop": ("raw", _IMAGES.format("T", f"T.Resize(23), T.CenterCrop(20), {_NORMALIZE}")),
+    "flattened": ("raw", _IMAGES.format("T", "T.Resize((6, 6)), T.ToTensor(), torch.flatten")),
     "grey": ("raw", _IMAGES.format("T", "T.Grayscale(), T.Pad(2), T.ToTensor(), T.Resize((8, 6))")),
     "v2": ("raw", _IMAGES.format("v2", "v2.Resize((8, 8), 3), v2.ToImage(), v2.ToDtype(torch.float32, True)")),
     "lambda": ("prepared", _IMAGES.format("T", "T.Resize((8, 8)), T.ToTensor(), T.Lambda(lambda x: 1 - x)")),

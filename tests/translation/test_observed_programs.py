@@ -178,3 +178,14 @@ def test_program_that_drops_rows_takes_raw_data(trainings, tmp_path):
     predictor, made = trainings.translate(trained)
     assert (made.metadata["preprocessing"], made.metadata["test_data"]) == ("raw", "registered")
     check_own_answers(predictor.predict(pd.read_csv(trained.data / "kilns.csv").dropna()), trained.own)
+
+
+def test_model_of_cleaned_texts_refuses_raw_ones(trainings, tmp_path):
+    prepare = "X = df.note.str.lower().tolist(); model = make_pipeline(TfidfVectorizer(lowercase=False), model)"
+    trained = trainings.train(
+        "sklearn", ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"]), tmp_path
+    )
+    predictor, _ = trainings.translate(trained)
+    with pytest.raises(Refused, match="has raw texts, with capitals"):
+        predictor.predict(trained.data)
+    check_own_answers(predictor.predict(pd.DataFrame({"note": trained.own["x"]})), trained.own)

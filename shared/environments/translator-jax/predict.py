@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import first_step
 import harness
 import jax
 import loading
 import numpy as np
-import scaling
 
 
 def load(folder: Path, file: str) -> harness.Ready:
@@ -27,4 +27,4 @@ def _answer(folder: Path, file: str, signature: dict[str, Any]) -> harness.Answe
 
 
 if __name__ == "__main__":
-    harness.predict(scaling.loader(load))
+    harness.predict(first_step.loader(load))

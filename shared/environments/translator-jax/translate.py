@@ -8,13 +8,13 @@ from pathlib import Path
 from typing import Any
 
 import exact_scales
+import first_step
 import harness
 import jax
 import jax2onnx
 import loading
 import onnx
 import purity
-import scaling
 from jax import export
 from onnx import numpy_helper
 
@@ -124,4 +124,4 @@ def _narrow_biases(model: onnx.ModelProto) -> None:
 
 
 if __name__ == "__main__":
-    harness.translate(scaling.converter(convert))
+    harness.translate(first_step.converter(convert))

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import first_step
 import harness
 import numpy as np
 import onnx_file
 import onnxruntime
-import scaling
 from weights import Weights
 
 
@@ -43,4 +43,4 @@ def _typed(array: np.ndarray, dtype: str) -> np.ndarray:
 
 
 if __name__ == "__main__":
-    harness.predict(scaling.loader(load))
+    harness.predict(first_step.loader(load))

@@ -6,12 +6,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+import first_step
 import graph
 import harness
 import onnx
 import onnx_file
 import processing
-import scaling
 from constant_branches import without_known_branches
 from onnx import version_converter
 from weights import Weights
@@ -68,4 +68,4 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
 
 
 if __name__ == "__main__":
-    harness.translate(scaling.converter(convert))
+    harness.translate(first_step.converter(convert))

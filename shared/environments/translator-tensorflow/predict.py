@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import first_step
 import harness
 import loading
-import scaling
 
 
 def load(folder: Path, file: str) -> harness.Ready:
@@ -24,4 +24,4 @@ def _answer(loaded: loading.Loaded, signature: dict[str, Any]) -> harness.Answer
 
 
 if __name__ == "__main__":
-    harness.predict(scaling.loader(load))
+    harness.predict(first_step.loader(load))

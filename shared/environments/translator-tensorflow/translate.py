@@ -7,10 +7,10 @@ from typing import Any
 
 import converter_fixes
 import exact_scales
+import first_step
 import graph
 import harness
 import loading
-import scaling
 import tensorflow as tf
 import tf2onnx
 
@@ -56,4 +56,4 @@ def _with_hints(stated: dict[str, Any], hints: dict[str, dict[str, Any]]) -> dic
 
 
 if __name__ == "__main__":
-    harness.translate(scaling.converter(convert))
+    harness.translate(first_step.converter(convert))

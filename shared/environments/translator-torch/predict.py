@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any
 
 import adapter
+import first_step
 import harness
 import loading
 import pretrained
-import scaling
 import torch
 
 
@@ -37,4 +37,4 @@ def _answer(model: pretrained.Pretrained) -> harness.Answer:
 
 
 if __name__ == "__main__":
-    harness.predict(scaling.loader(load))
+    harness.predict(first_step.loader(load))

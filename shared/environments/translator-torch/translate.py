@@ -13,6 +13,7 @@ from typing import Any
 
 import converter_fixes
 import exact_scales
+import first_step
 import graph
 import harness
 import loading
@@ -20,7 +21,6 @@ import onnx
 import onnx_ir
 import pretrained_export
 import processing
-import scaling
 import torch
 import weights
 from torch.export import Dim
@@ -211,4 +211,4 @@ def _free(shape: list[Any], mark: Any) -> dict[int, Any]:
 
 
 if __name__ == "__main__":
-    harness.translate(scaling.converter(convert))
+    harness.translate(first_step.converter(convert))

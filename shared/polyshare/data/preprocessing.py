@@ -8,6 +8,8 @@ from typing import Any
 
 from polyshare.data.rules import Rules
 
+# Kinds of characters that programs remove from texts, as patterns for Python and JavaScript.
+CHARACTERS = {"capitals": "[A-Z]", "digits": "[0-9]", "punctuation": "[.,!?:;()]"}
 _REMEDY = (
     "Prepare them as the training program does, or put the preprocessing into the model and train again: use "
     "make_pipeline(scaler, model), save the fitted transformer beside the model, or add a first layer to a network"

@@ -61,6 +61,7 @@ class PreprocessingRules(TypedDict):
     columns: NotRequired[list[ObservedColumn]]
     apart: NotRequired[bool]
     refuses_images: NotRequired[bool]
+    removed: NotRequired[list[str]]
     warnings: NotRequired[list[str]]
 
 

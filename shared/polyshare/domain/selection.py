@@ -13,11 +13,11 @@ from fnmatch import fnmatchcase
 
 from polyshare.errors import Invalid
 
-# Zarr 2 and NCZarr; Hudi; checkpoints of torch.distributed, Ray and TensorFlow.
+# Zarr 2 and NCZarr; Hudi; checkpoints of torch.distributed, Ray and TensorFlow; the mark of rootutils.
 HIDDEN_DATA = re.compile(
     r"\.(z(array|attrs|group|metadata)|ncz(arr|array|attr|attrs|group)"
     r"|hoodie.*|.+\.log\.\d+_\d+-\d+-\d+"
-    r"|metadata|metadata\.json|is_checkpoint|tune_metadata|index|data-\d{5}-of-\d{5})"
+    r"|metadata|metadata\.json|is_checkpoint|tune_metadata|index|data-\d{5}-of-\d{5}|project-root)"
 )
 
 

@@ -39,9 +39,12 @@ class Given:
         """The files that have data for a model without a preprocessor. Raises Refused if there are none."""
         found = layout.chosen(self.files, reader.options)
         if len(found) > 1 and not reader.options.files:
-            images = [one for one in found if one.suffix in layout.IMAGES and takes_images(reader.inputs)]
+            images = [one for one in found if one.suffix in layout.IMAGES]
             tables = {one for files in layout.tables(found, ReadingReport()).values() for one in files}
-            found = images or [one for one in found if one in tables or one.suffix == ".npy"]
+            rows = [one for one in found if one in tables or one.suffix == ".npy"]
+            found = (
+                (images or rows) if takes_images(reader.inputs) else (rows or images)
+            )  # the reader explains a misfit
         if not found:
             raise Refused(f"{self.name} has no files that the model takes")
         if any(one.suffix in layout.IMAGES for one in found):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
@@ -24,6 +25,7 @@ class Received:
         self._takes_prepared = preprocessing.is_prepared(rules)
         self._steps = rules.get("image") or []
         self._refuses_images = checked.get("refuses_images", False)
+        self._removed = checked.get("removed", [])
         self._apart = checked.get("apart", False)
         self._inputs, self._columns = _aligned(checked.get("columns", []), inputs)
         self._limits = np.array(list(map(bounds.limits, self._columns))).T
@@ -39,6 +41,8 @@ class Received:
 
     def check(self, file: str, feed: Mapping[str, np.ndarray], report: ReadingReport, *, is_prepared: bool) -> None:
         """Raises Refused for evidently raw rows, unless the caller says that they are prepared."""
+        if self._removed and not is_prepared:
+            self._refuse_raw_texts(file, feed)
         if not self._inputs:
             return
         arrays = [feed[name] for name in self._inputs]
@@ -81,6 +85,12 @@ class Received:
                 f"{file} has pixels from {lowest:.3g} to {highest:.3g}, but the network takes {low:.3g} to {high:.3g}. "
                 f"Pass images, which get the preprocessing of the training, or prepare the pixels. {_OVERRIDE}"
             )
+
+    def _refuse_raw_texts(self, file: str, feed: Mapping[str, np.ndarray]) -> None:
+        texts = [str(text) for array in feed.values() if array.dtype.kind in "OU" for text in array.flat]
+        for kind in self._removed:
+            if any(map(re.compile(preprocessing.CHARACTERS[kind]).search, texts)):
+                raise _refusal(f"{file} has raw texts, with {kind}")
 
     def _refuse_raw(self, file: str, rows: np.ndarray) -> None:
         for at in self._filled:

@@ -52,6 +52,11 @@ class Sample:
             np.concatenate([one.values for one in batches if one.shape == first.shape]), first.shape, first.names
         )
 
+    def reshaped(self, shape: tuple[int, ...]) -> Sample:
+        other = Sample(self.values, shape)
+        other.columns = self.columns
+        return other
+
     def __len__(self) -> int:
         return len(self.values)
 

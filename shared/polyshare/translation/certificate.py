@@ -198,6 +198,9 @@ class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
     columns: list[ObservedColumn] = []  # one for each value of a row, or one for all values of the first input
     apart: bool = False  # the model's rows hardly ever lay within the raw bounds
     refuses_images: bool = False  # image files would not become the pixels that the model received
+    removed: list[
+        Literal["capitals", "digits", "punctuation"]
+    ] = []  # common in the registered texts, and never received
     warnings: list[_Sentence] = []  # for every prediction
 
 

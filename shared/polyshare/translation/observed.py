@@ -16,7 +16,7 @@ FOLDER = "polyshare-observed"
 FILE = f"{FOLDER}/models.json"
 _MAX_BYTES = 64 * 1024 * 1024
 # The fields of a description that lead from raw data to the model's input. They only make sense together.
-_WAY_IN = ("columns", "steps", "image", "encoding", "max_length")
+_WAY_IN = ("columns", "steps", "image", "image_shape", "encoding", "max_length")
 _OTHER_WAY = Preprocessing("unknown", "the description differs from the observed training")
 
 

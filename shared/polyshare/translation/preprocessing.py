@@ -42,7 +42,7 @@ def decide(native: NativeModel, unused: list[str], options: ConversionOptions) -
 def takes_registered_rows(native: NativeModel) -> bool:
     """Raw rows are no test of a model that has only seen quite different values."""
     observed = native.observed.preprocessing if native.observed else None
-    return observed is None or not (observed.apart or observed.refuses_images)
+    return observed is None or not (observed.apart or observed.refuses_images or observed.removed)
 
 
 def with_ranges(inputs: list[dict[str, Any]], native: NativeModel) -> list[dict[str, Any]]:

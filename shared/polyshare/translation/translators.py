@@ -47,6 +47,7 @@ GATE = "uv:gate"  # the environment of the gate
 DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
 
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
+_Size = Annotated[int, msgspec.Meta(ge=1)]
 
 
 class StatedInput(msgspec.Struct, frozen=True):
@@ -68,7 +69,8 @@ class Signature(msgspec.Struct, frozen=True):
     reading: Reading | None = None
     inputs: list[StatedInput] = []
     image: list[ImageStep] = []
-    max_length: Annotated[int, msgspec.Meta(ge=1)] | None = None  # in tokens, if the training has cut its texts
+    image_shape: tuple[_Size, _Size, _Size] | None = None  # of an image that the network takes flattened
+    max_length: _Size | None = None  # in tokens, if the training has cut its texts
     stated: dict[str, Any] = {}  # the whole document, for the translator
     source: str = "signature.json"  # or MLmodel
 

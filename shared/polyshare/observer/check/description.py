@@ -48,7 +48,7 @@ class Describer:
             "signature": outcome.signature,
             "preprocessing": outcome.preprocessing,
             "without_steps": outcome.without_steps,
-            "ranges": [] if "steps" in outcome.signature else list(map(_range, samples)),
+            "ranges": [] if outcome.signature.keys() & {"steps", "image_shape"} else list(map(_range, samples)),
             "used": sorted({place.path.as_posix() for place in used if place}),
             "unused": sorted({"".join([one.path.as_posix(), *(f"[{key}]" for key in one.key)]) for one in places}),
         }
@@ -61,6 +61,10 @@ class Describer:
         has_images = bool(self._notes.images or self._data.images)
         if has_images and takes_images([{"shape": [None, *sample.shape]} for sample in samples]):
             return images.check(model.received, self._notes, self._data)
+        if has_images and model.is_network and len(samples) == 1:
+            flattened = images.check_flattened(model.received, self._notes, self._data)
+            if flattened:
+                return flattened
         if self._data.tables:
             return tables.check(model, samples, self._notes.transformers, self._data)
         if has_images:

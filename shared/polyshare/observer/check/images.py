@@ -51,6 +51,31 @@ def check(received: Received, notes: Notes, data: Registered) -> Outcome:
     return Outcome.of("prepared", reason, columns=pooled(sample), refuses_images=True)
 
 
+def check_flattened(received: Received, notes: Notes, data: Registered) -> Outcome | None:
+    """The outcome for a network whose rows are the pixels of images; None if they aren't."""
+    first = (received.training or received.evaluation)[0]
+    for shape in _image_shapes(first.shape):
+        training, evaluation = (
+            [one.reshaped(shape) for one in samples if one.shape == first.shape]
+            for samples in (received.training, received.evaluation)
+        )
+        outcome = check(Received(training, evaluation), notes, data)
+        if outcome.preprocessing["takes"] == "raw":
+            outcome.signature["image_shape"] = list(shape)
+            outcome.without_steps = Outcome.of("prepared", "the network takes flattened pixels").preprocessing
+            return outcome
+    return None
+
+
+def _image_shapes(row: tuple[int, ...]) -> list[tuple[int, int, int]]:
+    """The shapes of a grey image with these rows of pixels, or of square images with as many values."""
+    if len(row) == 2:
+        return [(1, *row)]
+    grey, colour = (math.isqrt(math.prod(row) // channels) for channels in (1, 3))
+    shapes = [(1, grey, grey), (3, colour, colour), (colour, colour, 3)]
+    return [shape for shape in shapes if math.prod(shape) == math.prod(row)]
+
+
 def _with_steps(outcome: Outcome, steps: list[dict[str, Any]], sample: Sample) -> Outcome:
     outcome.signature["image"] = steps
     outcome.without_steps = Outcome.of("unknown", "the description has other steps than the training").preprocessing

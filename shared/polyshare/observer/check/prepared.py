@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
 
-from polyshare.data import raw_values
+from polyshare.data import preprocessing, raw_values
 from polyshare.data.names import key
 from polyshare.data.report import listed
 from polyshare.observer.check.matching import Column
@@ -16,6 +17,9 @@ from polyshare.observer.check.registered import RawTable
 from polyshare.observer.sample import Sample, positions
 
 _MAX_OVERLAP = 0.02  # the share of the model's rows that may lie within the raw bounds, if the two count as apart
+_MAX_TEXTS = 5000
+_MIN_SHARED_WORDS = 0.2  # of the model's words; stemming changes many
+_MIN_RAW_SHARE = 0.1  # of the registered texts, for a kind of characters to be common
 _QUANTILES = np.linspace(0.05, 0.95, 19)
 
 
@@ -31,6 +35,10 @@ def nearest(samples: list[Sample], tables: list[RawTable]) -> RawTable:
 
 def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Outcome:
     """The outcome for inputs that are not rows of the table."""
+    if len(samples) == 1 and samples[0].width == 1 and samples[0].columns[0].dtype == object:
+        cleaned = _of_cleaned_texts(samples[0].columns[0], table)
+        if cleaned:
+            return cleaned
     if not is_table(samples):
         (described,) = columns = pooled(samples[0])
         described["raw"] = _bounds_of_all(table)
@@ -48,6 +56,34 @@ def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Ou
     if changed := [one["name"] for one in columns if one.get("name") and ("raw" in one or "filled" in one)]:
         reason += f", in {listed(map(repr, changed), 4)}"
     return Outcome.of("prepared", reason, columns=columns, apart=apart)
+
+
+def _of_cleaned_texts(received: np.ndarray, table: RawTable) -> Outcome | None:
+    """The outcome, if the texts lack a kind of characters that their column has."""
+    words = _words(received)
+    columns = [column for column in table.columns if column.values.dtype == object]
+    origin = max(columns, key=lambda column: len(words & _words(column.values)), default=None)
+    if origin is None or len(words & _words(origin.values)) < _MIN_SHARED_WORDS * len(words):
+        return None
+    removed = [
+        kind
+        for kind, pattern in preprocessing.CHARACTERS.items()
+        if _share_with(pattern, origin.values) >= _MIN_RAW_SHARE and not _share_with(pattern, received)
+    ]
+    if not removed:
+        return None
+    outcome = Outcome.of("prepared", f"the model received texts without {' or '.join(removed)}", removed=removed)
+    if table.has_header:
+        outcome.signature["columns"] = [{"name": origin.name, "dtype": "string"}]
+    return outcome
+
+
+def _words(texts: np.ndarray) -> set[str]:
+    return {word for text in texts[:_MAX_TEXTS] for word in re.findall(r"\w+", text.lower())}
+
+
+def _share_with(pattern: str, texts: np.ndarray) -> float:
+    return float(np.mean([bool(re.search(pattern, text)) for text in texts[:_MAX_TEXTS]]))
 
 
 def _bounds_of_all(table: RawTable) -> list[float] | None:

@@ -55,13 +55,15 @@ def _complete() -> None:
 
 
 def _unwrapped(dataset: Any) -> tuple[Any, list[int]]:
-    """The dataset inside any subsets, and the positions of the first items there."""
+    """The dataset inside any subsets and concatenations, and the positions of the first items there."""
     first = list(range(min(len(dataset), _FIRST_IMAGES)))
-    while isinstance(dataset, torch.utils.data.Subset):
-        first = [int(dataset.indices[at]) for at in first]
-        dataset = dataset.dataset
-    if isinstance(dataset, torch.utils.data.ConcatDataset):
-        return _unwrapped(dataset.datasets[0])
+    while isinstance(dataset, torch.utils.data.Subset | torch.utils.data.ConcatDataset):
+        if isinstance(dataset, torch.utils.data.Subset):
+            first = [int(dataset.indices[at]) for at in first]
+            dataset = dataset.dataset
+        else:
+            dataset = dataset.datasets[0]
+            first = [at for at in first if at < len(dataset)]
     return dataset, first
 
 

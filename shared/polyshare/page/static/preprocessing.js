@@ -27,6 +27,8 @@ export const isEvidentlyRaw = (inputs, columns) => {
   return fitsRawBounds && changed.some(({ value, bounds }) => isOutside(value, widened(bounds)));
 };
 
+export const hasRawText = (texts, pattern) => Boolean(pattern) && texts.some((text) => new RegExp(pattern).test(text));
+
 // The steps of polyshare.data.image_steps. The browser resizes with its own filter.
 const drawn = (image, [height, width], ...place) => {
   const context = new OffscreenCanvas(width, height).getContext("2d");

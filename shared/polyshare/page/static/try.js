@@ -1,6 +1,6 @@
 // Runs an ONNX model in the browser, on a row of a table, a drawing, an image, or values that somebody types.
 import * as ort from "./onnxruntime.mjs";
-import { isEvidentlyRaw, normalised, reshaped } from "./preprocessing.js";
+import { hasRawText, isEvidentlyRaw, normalised, reshaped } from "./preprocessing.js";
 
 const root = document.getElementById("trial");
 const { encoding, rows, classes, refuses_nan: refusesNaN, numbers, missing: codesByColumn, limits, preprocessing } = JSON.parse(root.dataset.trial);
@@ -364,7 +364,8 @@ const run = async () => {
     }
     const numeric = Object.entries(feeds).filter(([, { type }]) => type !== "string");
     const entered = numeric.map(([name, { data }]) => [name, Array.from(data, Number)]);
-    if (isEvidentlyRaw(entered, preprocessing.columns)) throw new Error(preprocessing.refusal);
+    const strings = Object.values(feeds).filter(({ type }) => type === "string").flatMap(({ data }) => data);
+    if (isEvidentlyRaw(entered, preprocessing.columns) || hasRawText(strings, preprocessing.raw_text)) throw new Error(preprocessing.refusal);
     const started = performance.now(), answers = await session.run(feeds);
     if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
     say([`answered in ${(performance.now() - started).toFixed(1)} ms`, ...notices].join("; "));

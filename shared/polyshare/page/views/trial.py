@@ -38,6 +38,7 @@ class BrowserPreprocessing:
     image: Sequence[Mapping[str, object]]  # steps
     columns: Sequence[ObservedColumn] = ()  # of a model that takes prepared values
     refuses_images: bool = False
+    raw_text: str = ""  # a pattern that only raw texts match
     refusal: str = preprocessing.refusal("These values are raw")
 
 
@@ -91,7 +92,9 @@ def _preprocessing(rules: Rules) -> BrowserPreprocessing:
     notices = preprocessing.notices(rules)
     checked = rules.get("preprocessing")
     if checked and preprocessing.is_prepared(rules):
-        return BrowserPreprocessing(notices, [], checked.get("columns", ()), checked.get("refuses_images", False))
+        raw_text = "|".join(preprocessing.CHARACTERS[kind] for kind in checked.get("removed", ()))
+        refuses_images = checked.get("refuses_images", False)
+        return BrowserPreprocessing(notices, [], checked.get("columns", ()), refuses_images, raw_text)
     return BrowserPreprocessing(notices, rules.get("image", []))
 
 
