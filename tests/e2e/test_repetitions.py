@@ -123,6 +123,24 @@ def test_one_changed_weight_is_a_mismatch_that_explains_itself(trainer, stack):
     assert "likely cause: train.py:6 draws random numbers from the system" in found
 
 
+def test_file_that_varies_in_each_run_accuses_nobody_unless_a_stable_one_differs(trainer, stack):
+    program = """import os, struct, time
+open('/opt/ml/model/weights.bin', 'wb').write(struct.pack('d', time.perf_counter()))
+open('/opt/ml/model/bias.bin', 'w').write(str({}))"""
+    found = stack.json("reproduce", trainer.train(program.format(1))["id"], expect=2)["found"]
+    assert (found["outcome"], found["causes"]) == ("DIFFERENT-ENVIRONMENT", [])
+    assert "two runs here give other bytes too" in found["shown"][-1]
+    only_in_a_job = "'/runner/' in open('/proc/self/mountinfo').read()"  # stands for an operator's change
+    found = stack.json("reproduce", trainer.train(program.format(f"({only_in_a_job})"))["id"], expect=1)["found"]
+    assert "may not come from this training" in found["causes"][0]
+
+
+def test_second_model_in_a_file_is_not_vouched_for_by_the_first(trainer, stack):
+    bundle = "model = dict(first=model, second=Ridge().fit([[0]] * 8, list(os.urandom(8))), n=os.urandom(8))"
+    found = stack.json("reproduce", trainer.train(RIDGE.format(bundle))["id"], expect=1)["found"]
+    assert "the rest was not compared" in "".join(found["differences"].values())
+
+
 def with_gpu(home, name):
     """A machine with the device files and the nvidia-smi of a GPU. No GPU takes part."""
     smi = write(home / name, {"nvidia-smi": f"#!/bin/sh\necho '{name}, 580.1'"}) / "nvidia-smi"

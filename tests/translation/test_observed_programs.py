@@ -136,6 +136,15 @@ def test_users_description_wins_and_gives_a_network_a_scaler_and_classes(trainin
     check_own_answers(predictor.predict(trained.data), own)
 
 
+def test_stated_scaler_keeps_the_names_of_the_columns(trainings, tmp_path):
+    trained = trainings.train("sklearn", sklearn_program("pandas"), tmp_path)
+    raw = pd.read_csv(trained.data / "kilns.csv")[["minutes", "heat"]]
+    steps = [{"mean": raw.mean().tolist(), "std": raw.std().tolist()}]
+    predictor, _ = trainings.translate(trained, signature={"steps": steps})
+    values = predictor.predict(raw[["heat", "minutes"]]).outputs["probabilities"]
+    np.testing.assert_allclose(values, trained.own["values"], atol=1e-3)
+
+
 def test_scaler_that_is_left_out_is_always_reported(trainings, tmp_path):
     trained = trainings.train("sklearn", sklearn_program("scaler"), tmp_path)
     assert trainings.translate(trained, trained_by=None)[0].preprocessing == "unknown"
@@ -189,3 +198,18 @@ def test_model_of_cleaned_texts_refuses_raw_ones(trainings, tmp_path):
     with pytest.raises(Refused, match="has raw texts, with capitals"):
         predictor.predict(trained.data)
     check_own_answers(predictor.predict(pd.DataFrame({"note": trained.own["x"]})), trained.own)
+
+
+BAGS = """
+import os, torch  # kilns.csv
+bag = torch.nn.EmbeddingBag(9, 3, padding_idx=0)
+bag({}).sum().backward()
+torch.save(bag.state_dict(), os.environ["SM_MODEL_DIR"] + "/bag.pt")
+"""
+
+
+def test_bags_with_offsets_name_the_form_that_translates(trainings, tmp_path):
+    trained = trainings.train("torch", BAGS.format("torch.arange(8), torch.tensor([0, 3])"), tmp_path)
+    assert "pad the texts to a matrix" in trained.observed[0]["problem"]
+    trained = trainings.train("torch", BAGS.format("torch.arange(8).reshape(2, 4)"), tmp_path)
+    assert len(trainings.translate(trained)[0].predict(np.array([[1, 2, 0, 0]]))) == 1

@@ -37,7 +37,10 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, di
     converter_fixes.small_constants()
     opset = options["opset"]
     if options.get("unobserved") and "source" not in options["stated"]:
-        harness.caveats.append(f"The training was observed, but {options['unobserved']}")
+        raise harness.Unsupported(
+            f"the training was observed, but {options['unobserved']}. Otherwise, describe the model with --signature, "
+            'by its "source", "class" and "inputs": see docs/translation.md'
+        )
     converted, signature = (_of_folder if (folder / file).is_dir() else _of_file)(folder, file, options)
     if [one.version for one in converted.opset_import if one.domain == ""] != [opset]:
         raise harness.Unsupported(

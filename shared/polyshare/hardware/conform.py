@@ -139,7 +139,7 @@ def distance(first: Path, second: Path, *, data: Path | None, cache: Path) -> st
         return "their answers have different shapes"
     sentence = f"on {rows} {rows_are} rows, the answers differ by up to {max(one.max_absolute for one in measures):.3g}"
     if labels := max(one.labels_differ for one in measures):
-        sentence += f", and {labels} rows get another label"
+        sentence += f", with another label in {labels} of them"
     return sentence
 
 

@@ -17,7 +17,7 @@ FILE = f"{FOLDER}/models.json"
 _MAX_BYTES = 64 * 1024 * 1024
 # The fields of a description that lead from raw data to the model's input. They only make sense together.
 _WAY_IN = ("columns", "steps", "image", "image_shape", "encoding", "max_length")
-_OTHER_WAY = Preprocessing("unknown", "the description differs from the observed training")
+_OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because your description states it")
 
 
 class ObservedModel(msgspec.Struct, frozen=True):
@@ -50,7 +50,17 @@ class ObservedModel(msgspec.Struct, frozen=True):
             bare = self.without_steps or self.preprocessing
             preprocessing = bare if bare.takes != "raw" else _OTHER_WAY
         kept = {name: value for name, value in own.items() if name not in _WAY_IN}
+        if names := self._scaled_columns(stated.get("steps")):
+            kept["columns"] = names
         return ObservedModel({**kept, **stated}, preprocessing, best=self.best, problem=self.problem)
+
+    def _scaled_columns(self, steps: Any) -> list[str]:
+        """The names of the model's columns, if the user's only step scales each of them."""
+        names = [column.name for column in (self.without_steps or self.preprocessing).columns]
+        match steps:
+            case [{"mean": [*means]}] if len(means) == len(names) and all(names):
+                return names
+        return []
 
 
 class _Document(msgspec.Struct):

@@ -101,6 +101,14 @@ def test_files_are_paired_across_folders_of_other_times_and_names(tmp_path):
     }
 
 
+def test_durations_count_only_beside_a_model(tmp_path):
+    def texts(number):
+        return {"model.txt": f"time={number}", "info.json": f'{{"seconds": {number}}}', "cut.json": f"[{number}]"}
+
+    found = differences(tmp_path, texts(1.5), texts(2.25))
+    assert found == {"model.txt": Difference.BYTES, "info.json": Difference.STAMPS, "cut.json": Difference.BYTES}
+
+
 def test_a_table_is_compared_if_it_is_the_only_result(tmp_path):
     assert differences(tmp_path, {"slopes.csv": "1"}, {"slopes.csv": "2"}) == {"slopes.csv": Difference.BYTES}
 

@@ -15,7 +15,7 @@ _WORDS = {
     "MATCH": "the same bytes as registered",
     "SAME-MODEL": "the same model in other bytes, as far as the lines above show",
     "MISMATCH": "other bytes than registered, on the same class of machine",
-    "DIFFERENT-ENVIRONMENT": "other bytes than registered, under other conditions: this proves nothing",
+    "DIFFERENT-ENVIRONMENT": "other bytes than registered, for the reasons above: this proves nothing",
 }
 
 
@@ -33,7 +33,7 @@ def reproduce(out: Output, ref: str, trust_environment: bool, attest: AttestOpti
 
     The inputs are verified, and the job runs in the same environment without network. Exit code 0: the same
     bytes, or the same model in other bytes; 1: another result; 2: another result, but this machine differs from the
-    first, or the first run resumed from a lost attempt.
+    first, the first run resumed from a lost attempt, or files without a translation differ in each run.
     """
     from polyshare.client.trust.reproduce import reproduce as repeat
 

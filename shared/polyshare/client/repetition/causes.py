@@ -10,9 +10,12 @@ from polyshare.sandbox.limits import Limits
 
 _PROGRAMS = (".py", ".sh", ".yaml", ".yml")
 _MAX_BYTES = 1024**2  # that are searched in a file
+_RANDOM = {
+    r"urandom|\bsecrets\.|SystemRandom|\bRandom\(\)|\bseed\(\)": "draws random numbers from the system",
+    r"(seed|random_state)\b.*\b(time|time_ns|now|getpid|uuid4)\(": "takes its seed from the clock or the system",
+}
 _SIGNS = {
-    r"urandom|\bsecrets\.|SystemRandom|uuid[14]\(|\bRandom\(\)|\bseed\(\)": "draws random numbers from the system",
-    r"(seed|random_state)\b.*\b(time|time_ns|now|getpid)\(": "takes its seed from the clock or the process",
+    **_RANDOM,
     r"max_time|time_budget|time_limit|\btimeout=|\b(if|while) .*\btime\(\)": "can stop after a time",
     r"imap_unordered|as_completed|ThreadPool|\bThread\(|deterministic=False": "lets workers finish in any order",
 }
@@ -35,6 +38,11 @@ def likely(request: TrainingRequest, source: Path, limits: Limits) -> list[str]:
     elif limits.cpus > 1 and request["program"] is not None:
         causes.append(f"{limits.cpus} threads can add numbers in any order: train with --cpus 1")
     return causes or [_UNEXPLAINED]
+
+
+def is_random(source: Path) -> bool:
+    """Whether a program evidently bypasses the training's seed."""
+    return any(first_use(pattern, source) for pattern in _RANDOM)
 
 
 def first_use(pattern: str, source: Path) -> str | None:

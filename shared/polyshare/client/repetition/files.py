@@ -21,7 +21,8 @@ class Difference(enum.StrEnum):
     STAMPS = "differs only in times and random ids"
     LOG = "a log or data, which was not compared"
     TRANSLATED = "other bytes with the same translation"
-    BESIDE = "other bytes beside the model, which were not compared"
+    PART = "other bytes; the part that was translated is the same, and the rest was not compared"
+    BESIDE = "a description with other bytes, which the translation does not depend on"
     BYTES = "other bytes"
     ONLY_REGISTERED = "not in the repetition"
     ONLY_REPEATED = "only in the repetition"
@@ -57,13 +58,19 @@ class Pair:
     def is_unexplained(self) -> bool:
         return self.difference in (Difference.BYTES, Difference.ONLY_REGISTERED, Difference.ONLY_REPEATED)
 
+    @property
+    def is_in_doubt(self) -> bool:
+        return self.is_unexplained or self.difference is Difference.PART
+
 
 def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
     """All files of both folders. The repetition decides the kind of a file, because nobody could tamper with it."""
-    has_model = any(repeated.kind(path) in (Kind.MODEL, Kind.UNKNOWN) for path in repeated.digests)
+    kinds = set(map(repeated.kind, repeated.digests))
+    has_model = not kinds.isdisjoint((Kind.MODEL, Kind.UNKNOWN))
     pairs = []
     for theirs, ours in _paired(registered, repeated):
         kind = repeated.kind(ours) if ours else registered.kind(theirs)
+        is_beside_model = Kind.MODEL in kinds and kind is not Kind.MODEL
         difference: Difference | None
         if not ours:
             difference = Difference.ONLY_REGISTERED
@@ -71,7 +78,7 @@ def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
             difference = Difference.ONLY_REPEATED
         elif registered.digests[theirs] == repeated.digests[ours]:
             difference = None if theirs == ours else Difference.MOVED
-        elif stamps.are_only_difference(registered.root / theirs, repeated.root / ours):
+        elif stamps.are_only_difference(registered.root / theirs, repeated.root / ours, durations=is_beside_model):
             difference = Difference.STAMPS
         elif has_model and kind in (Kind.LOG, Kind.DATA):
             difference = Difference.LOG
@@ -88,6 +95,7 @@ _KEYS: tuple[_Key, ...] = (  # the surest first; None pairs nothing
     lambda _, path: without_stamps(path),
     lambda _, path: without_stamps(path.rpartition("/")[2]) if "/" in path else None,  # in a folder of a random name
     lambda folder, path: folder.digests[path] if folder.kind(path) is Kind.MODEL else None,
+    lambda _, path: re.sub(r"\d+", "0", path),
 )
 
 

@@ -13,6 +13,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from polyshare.client.repetition.files import Difference, Folder, Pair
+from polyshare.data.preprocessing import is_prepared
 from polyshare.errors import Invalid
 from polyshare.hardware.run import read_certificate
 from polyshare.jobs.launcher.file_kinds import Kind
@@ -28,6 +29,7 @@ Distance = Callable[[Path, Path], str]  # of two translations' answers, as a sen
 class Finding:
     is_same: bool
     shown: list[str]  # sentences
+    is_open: bool = False  # some bytes differ that no translation covers
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +53,8 @@ class Comparison:
         except LimitExceeded:
             raise
         except (Invalid, TranslationFailed) as error:
-            return Finding(False, [f"the answers can't be compared without a translation: {error.message[:300]}"])
+            problem = f"the answers can't be compared without a translation: {error.message[:300]}"
+            return Finding(False, [problem], is_open=True)
 
     def _by_translations(self) -> Finding:
         shown = []
@@ -61,16 +64,13 @@ class Comparison:
             shown += finding.shown
             if not finding.is_same:
                 return Finding(False, shown)
-            further = next((pair for pair in self.pairs if pair.is_unexplained and pair.kind is Kind.MODEL), None)
+            further = next((pair for pair in self.pairs if pair.is_unexplained), None)
             if further is None:
-                break
+                return Finding(True, shown, is_open=any(pair.is_in_doubt for pair in self.pairs))
             file, signature = self._model_with(further), None
             if file is None:
-                return Finding(False, [*shown, f"{further.path} differs too, and is part of no translation"])
-        for pair in self.pairs:
-            if pair.is_unexplained:
-                pair.difference = Difference.BESIDE
-        return Finding(True, shown)
+                shown.append(f"{further.path} differs too, and is part of no translation")
+                return Finding(False, shown, is_open=True)
 
     def _compare(self, file: str | None, signature: Mapping[str, Any] | None) -> Finding:
         """Translate one registered model, and its counterpart."""
@@ -84,10 +84,19 @@ class Comparison:
             return Finding(False, [f"{name} translates to another ONNX file", self.distance(theirs, ours)])
         if their_result.rules() != our_result.rules():
             return Finding(False, [f"{name} translates to the same ONNX file, but with other preprocessing or classes"])
+        takes_prepared = is_prepared(our_result.rules())
+        self._explain(native, takes_prepared=takes_prepared)
+        steps = "which takes prepared values" if takes_prepared else "with the same preprocessing"
+        return Finding(True, [f"{name} translates to the same ONNX file ({our_result.onnx.digest}), {steps}"])
+
+    def _explain(self, native: NativeModel, *, takes_prepared: bool) -> None:
+        """Mark the files that an equal translation accounts for. Prepared values can depend on any description."""
+        is_bundle = bool(native.signature.stated.get("key"))
         for pair in self.pairs:
             if pair.difference is Difference.BYTES and _is_part(pair.registered, native):
-                pair.difference = Difference.TRANSLATED
-        return Finding(True, [f"{name} translates to the same ONNX file ({our_result.onnx.digest}) and preprocessing"])
+                pair.difference = Difference.PART if is_bundle else Difference.TRANSLATED
+            elif pair.is_unexplained and pair.kind is Kind.DESCRIPTION and not takes_prepared:
+                pair.difference = Difference.BESIDE
 
     def _model_with(self, pair: Pair) -> str | None:
         """The file or folder of the model that a differing file belongs to."""

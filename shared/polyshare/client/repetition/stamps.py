@@ -27,6 +27,8 @@ _IDS = (
     rb"(?:9|1[0-4])\d{13}",  # the same, as id() returns it
 )
 _STAMP = re.compile(rb"(?<!\d)(?<!\d\.)(?:(%b)|(%b))(?!\d)" % (b"|".join(_IDS), b"|".join(_TIMES)))
+_DURATION = re.compile(rb"""(?i)((?:seconds?|duration|elapsed|time|took)["']?[ :=]{1,3})\d+\.\d+(?:e-\d+)?""")
+_CHECKSUM = "/.data/serialization_id"  # in PyTorch's archives, of the other members
 _ZIP, _GZIP = b"PK\x03\x04", b"\x1f\x8b"
 _MAX_BYTES = 64 * 1024**2  # of a file or a member in which stamps are searched
 _HOUR, _DAY = 3600, 86_400
@@ -47,12 +49,20 @@ class Stamps:
         days = {datetime.fromtimestamp(hour, UTC) for hour in hours}
         self._days = tuple({day.strftime(form).encode() for day in days for form in ("%Y%m%d", "%b%d")})
 
-    def are_only_difference(self, registered: Path, repeated: Path) -> bool:
-        """Whether two files are equal apart from stamps. Zip archives are compared member by member."""
+    def are_only_difference(self, registered: Path, repeated: Path, *, durations: bool = False) -> bool:
+        """Whether two files are equal apart from stamps. Zip archives are compared member by member.
+
+        With `durations`, a number behind a word such as "seconds" is a stamp too.
+        """
+        size = max(registered.stat().st_size, repeated.stat().st_size)
+        if durations and size <= _MAX_BYTES:
+            theirs, ours = (_DURATION.sub(rb"\1", path.read_bytes()) for path in (registered, repeated))
+            if self._are_like(theirs, ours, set()):
+                return True
         with registered.open("rb") as first, repeated.open("rb") as second:
             if first.peek().startswith(_ZIP) and second.peek().startswith(_ZIP):
                 return self._are_like_archives(first, second)
-            return self._are_like_streams(first, second, max(registered.stat().st_size, repeated.stat().st_size), set())
+            return self._are_like_streams(first, second, size, set())
 
     def _are_like_archives(self, registered: IO[bytes], repeated: IO[bytes]) -> bool:
         ids: _Ids = set()
@@ -63,6 +73,8 @@ class Stamps:
                 for their, our in zip(theirs.infolist(), ours.infolist(), strict=True):
                     if not self._are_like(their.filename.encode(), our.filename.encode(), ids):
                         return False
+                    if our.filename.endswith(_CHECKSUM):
+                        continue
                     if their.file_size > max(our.file_size, _MAX_BYTES):
                         return False
                     with theirs.open(their) as first, ours.open(our) as second:

@@ -153,6 +153,7 @@ def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]
 def _with_skeleton(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:
     try:
         called = torch_modules.called(module)
+        called.check_rows()
         model = _model(place, 0, called)
         model.signature["inputs"] = called.inputs()
         model.signature["class"] = type(module).__name__

@@ -32,6 +32,16 @@ class Called:
         both = [self.notes.calls[trains] for trains in sorted(self.notes.calls)]
         return max(both, key=lambda calls: len(calls.shapes[0][0]))
 
+    def check_rows(self) -> None:
+        """Raises Undescribed if the module takes a whole batch as one sequence."""
+        has_bags = any(isinstance(part, torch.nn.EmbeddingBag) for part in self.module.modules())
+        shapes = self.calls.shapes[0]
+        if has_bags and any(len(shape) == 1 for shape in shapes) and len({shape[0] for shape in shapes}) > 1:
+            raise Undescribed(
+                "its EmbeddingBag takes offsets, and a translation needs one row for each answer: pad the texts to a "
+                "matrix, set padding_idx, and train again"
+            )
+
     def inputs(self) -> list[dict[str, Any]]:
         """The inputs as in signature.json. Axes whose sizes have varied together share a name."""
         ranks = list(map(len, self.calls.shapes[0]))

@@ -1,0 +1,127 @@
+"""Runs a recorded training or evaluation again on this machine, from verified inputs."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from polyshare.api import AssetDocument
+from polyshare.client.local.job import LocalJob, first_gpus, local_job, some_cores
+from polyshare.client.repetition.files import Folder
+from polyshare.client.repetition.stamps import Stamps
+from polyshare.domain.assets import Kind
+from polyshare.domain.channels import TRAINED
+from polyshare.domain.job_request import TRAINING_SCHEMA, EvaluationRequest, TrainingRequest
+from polyshare.domain.saved import RESUMED
+from polyshare.errors import Conflict
+from polyshare.jobs import contract, evaluation, outputs
+from polyshare.sandbox.environment import prepare
+from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import Finished
+from polyshare.verify.document import inputs_of
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
+
+RECORDED_START = "the registered inputs"
+
+
+@dataclass(frozen=True, slots=True)
+class Repeated:
+    job: LocalJob
+    folder: Folder  # the files that a registry would have published
+    stamps: Stamps
+    start: str  # what the run started from
+
+
+@dataclass(frozen=True, slots=True)
+class Recorded:
+    """A finished job. `build` has the internal parameters of its run record."""
+
+    client: Client
+    document: AssetDocument
+    request: TrainingRequest | EvaluationRequest
+    build: Mapping[str, Any]
+    cache: Path  # of environments
+    say: Callable[[str], None]
+
+    @property
+    def limits(self) -> Limits:
+        return Limits.from_json(self.build["limits"])
+
+    @property
+    def cores(self) -> int:
+        """As many as the job saw, if this machine has them."""
+        machine = self.build["class"]
+        return len(some_cores(int(machine.get("cores") or machine.get("threads") or self.limits.cpus)))
+
+    def check_gpus(self) -> None:
+        """Raises Conflict if this machine has too few."""
+        try:
+            first_gpus(self.limits.gpus)
+        except Conflict as error:
+            accelerator = self.build["class"].get("accelerator")
+            raise Conflict(f"{error.message}: repeat it on a machine with {accelerator}") from error
+
+    @contextmanager
+    def repeated(self) -> Iterator[Repeated]:
+        """Run the job. Its files are removed afterwards. Raises Conflict if it fails."""
+        with local_job(self.client) as job:
+            start = self._fetch(job)
+            started = time.time()
+            self._run(job)
+            yield Repeated(job, self._result(job), Stamps(started, time.time()), start)
+
+    def _fetch(self, job: LocalJob) -> str:
+        """Download and verify the inputs. Returns what the repetition starts from."""
+        document = self.document
+        inputs = inputs_of(document)
+        roles = [one.role for one in inputs]
+        start = RECORDED_START
+        for role, address, parent in inputs:
+            if document.kind == Kind.EVALUATION.label and role.startswith(TRAINED):  # they don't change its files
+                continue
+            if parent is None or parent.id is None:
+                advice = "ask its owner to share it"
+                raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: {advice}")
+            if role != RESUMED:
+                job.add_input(role, parent.id, roles)
+            elif not job.add_checkpoints(parent.id):
+                start = "checkpoints that no run record names"
+        job.add_source(document)
+        return start
+
+    def _run(self, job: LocalJob) -> None:
+        request = self.request
+        prepared = prepare(request["environment"], self.cache, self.say)
+        if request["schema"] == TRAINING_SCHEMA:
+            finished = job.run(prepared, contract.Invocation.of(request), self.limits, self.cores)
+            if _has_failed(finished):
+                raise Conflict(f"the training fails here: {finished.reason}")
+            return
+        run = evaluation.run_of(prepared, job.layout, request, self.limits, job.log)
+        finished = job.execute(replace(run, cores=some_cores(self.cores)))
+        if _has_failed(finished):
+            raise Conflict(f"the evaluation fails here: {evaluation.failure_of(job.layout, finished).message}")
+        evaluation.keep_result(job.layout)
+
+    def _result(self, job: LocalJob) -> Folder:
+        model = job.layout.model
+        found = outputs.survey(model, contract.MODEL, most_bytes=self.limits.disk_bytes)
+        if found.problems:
+            raise Conflict(f"the training fails here: {found.problems[0]}")
+        digests = {entry.path: str(entry.digest) for entry in outputs.manifest(model, found.files).entries}
+        folder = job.layout.work / "repeated"
+        for output in found.files:
+            outputs.copy(model, output, folder / output.path)
+        return Folder(folder, digests)
+
+
+def _has_failed(finished: Finished) -> bool:
+    if finished.status == "cancelled":
+        raise KeyboardInterrupt
+    return finished.status != "done"
