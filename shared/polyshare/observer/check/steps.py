@@ -14,7 +14,7 @@ import numpy as np
 from polyshare.observer.check import matching
 from polyshare.observer.check.matching import Column
 from polyshare.observer.notes import Place, Transformer
-from polyshare.observer.sample import Sample, column_of
+from polyshare.observer.sample import MAX_WIDTH, Sample, column_of
 
 
 class Inexpressible(Exception):
@@ -49,12 +49,13 @@ class Derived:
         tables = [*(applied.outputs for applied in self._applied), self._raw]
         return matching.find(sample, tables, is_complete=self._is_complete)
 
-    def apply(self, transformer: Transformer, *, as_scale: bool) -> None:
+    def apply(self, transformer: Transformer) -> None:
         """Add a transformer's outputs, if it was fitted on columns that are here."""
         with suppress(Exception):  # such as a class of the user's, which no translator supports
             if (match := self.find(transformer.received)) is None:
                 return
-            if as_scale and transformer.scale:
+            may_be_sparse = transformer.place is not None and len(match.columns) > MAX_WIDTH
+            if transformer.scale and not may_be_sparse:  # loading a scaler would import scikit-learn, for seconds
                 numbers = np.column_stack([column.values for column in match.columns])
                 table = (numbers - transformer.scale["mean"]) / transformer.scale["std"]
             else:

@@ -79,7 +79,7 @@ def _of_table(
     derived = steps.Derived(table.columns, is_complete=data.is_complete)
     for transformer in transformers:
         if _can_be_step(transformer, model):
-            derived.apply(transformer, as_scale=model.is_network or transformer.place is None)
+            derived.apply(transformer)
     match = derived.find(sample)
     if match is None:
         return None

@@ -166,6 +166,7 @@ def _scale(scaler: Any) -> dict[str, list[float]] | None:
 def _saved(part: Any, place_of: Callable[[], Place]) -> None:
     if fit := _fits.get(part):
         place = fit[1].place = place_of()
+        fit[1].scale = _scale(part)  # the saved numbers, which the check applies
         _saved_fits[place.path, place.key] = fit
         return
     received = _received.get(part)

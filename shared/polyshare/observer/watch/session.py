@@ -17,6 +17,7 @@ from polyshare.observer.notes import Notes
 from polyshare.observer.watch import hooks
 
 _MAX_SECONDS = 60
+_LIBRARIES = (f"{sys.prefix}/lib/", f"{sys.base_prefix}/lib/")  # resolving their thousands of paths is slow
 
 notes = Notes()
 order = itertools.count(1)  # of the program's events; the times of files are too coarse to be repeatable
@@ -57,9 +58,9 @@ def watch_pandas(pandas: ModuleType) -> None:
 
 def is_source(file: str | None) -> bool:
     """Whether a file of Python belongs to the user's source."""
-    return (
-        file is not None and file.endswith(".py") and Path(file).resolve().is_relative_to(os.environ["SM_MODULE_DIR"])
-    )
+    if file is None or not file.endswith(".py") or file.startswith(_LIBRARIES):
+        return False
+    return Path(file).resolve().is_relative_to(os.environ["SM_MODULE_DIR"])
 
 
 def _give_up(*_: object) -> None:
