@@ -59,6 +59,13 @@ class Recorded:
         machine = self.build["class"]
         return len(some_cores(int(machine.get("cores") or machine.get("threads") or self.limits.cpus)))
 
+    @property
+    def saw_unknown_cores(self) -> bool:
+        """Before revision 3, a cluster did not record how many cores a user's program saw."""
+        run: Mapping[str, Any] = self.document.result.run if self.document.result else {}
+        is_of_cluster = ":argo:" in run["predicate"]["runDetails"]["builder"]["id"]
+        return is_of_cluster and self.request.get("program") is not None and "seed" not in self.request
+
     def check_gpus(self) -> None:
         """Raises Conflict if this machine has too few."""
         try:

@@ -74,10 +74,15 @@ class Comparison:
 
     def _compare(self, file: str | None, signature: Mapping[str, Any] | None) -> Finding:
         """Translate one registered model, and its counterpart."""
-        native = isolated_find.find(self.registered.root, file, signature)
         own_signature = signature and self._with_own_paths(signature)
         ours = self.translate(self.repeated.root, self._with_own_paths(file), own_signature)
-        theirs = self.translate(self.registered.root, file, signature)
+        try:
+            theirs = self.translate(self.registered.root, file, signature)
+        except LimitExceeded:
+            raise
+        except (Invalid, TranslationFailed) as error:
+            return Finding(False, [f"only the repeated model translates: {error.message[:300]}"])
+        native = isolated_find.find(self.registered.root, file, signature)
         their_result, our_result = (read_certificate(one / "certificate.json") for one in (theirs, ours))
         name = "the model" if native.file == "." else native.file
         if (their_result.onnx.digest, their_result.onnx.data) != (our_result.onnx.digest, our_result.onnx.data):

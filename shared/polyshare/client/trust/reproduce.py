@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,7 +16,7 @@ from polyshare.client.repetition import causes, environments, files
 from polyshare.client.repetition.run import RECORDED_START, Recorded, Repeated
 from polyshare.client.repetition.same_model import Comparison
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, TrainingRequest, trained_by
-from polyshare.errors import Invalid
+from polyshare.errors import Erased, Invalid, NotFound
 from polyshare.hardware import conform
 from polyshare.jobs.record import CONTRACT, MACHINE_CORES, START
 from polyshare.sandbox.environment import machine_class
@@ -112,6 +113,8 @@ def _other_conditions(recorded: Recorded, repeated: Repeated, machine: Mapping[s
     first = {START: RECORDED_START, **recorded.build["class"]}
     ours = {**machine, "cores": str(recorded.cores), START: repeated.start}
     ours[CONTRACT] = str(recorded.request.get("contract", 1))
+    if recorded.saw_unknown_cores:
+        first["cores"] = "all of a cluster's node"
     if MACHINE_CORES in recorded.build and causes.first_use("cpu_count", repeated.job.source):
         first["cpu_count"] = str(recorded.build[MACHINE_CORES])
         ours["cpu_count"] = str(os.cpu_count())
@@ -159,11 +162,18 @@ def _comparison(recorded: Recorded, request: TrainingRequest, repeated: Repeated
     def distance(first: Path, second: Path) -> str:
         return conform.distance(first, second, data=translation.data_of(job), cache=recorded.cache)
 
-    translated = recorded.client.translation(recorded.document)
-    chosen: Mapping[str, Any] = (translated and job_request_of(translated)) or {}
+    chosen = _request_of_translation(recorded)
     pairs = files.compare(registered, repeated.folder, repeated.stamps)
     file, signature = chosen.get("file"), chosen.get("signature")
     return Comparison(registered, repeated.folder, pairs, translate, distance, file, signature)
+
+
+def _request_of_translation(recorded: Recorded) -> Mapping[str, Any]:
+    """Empty if the model has no translation that the user can read."""
+    with suppress(Erased, NotFound):
+        if translated := recorded.client.translation(recorded.document):
+            return job_request_of(translated) or {}
+    return {}
 
 
 def _varies_here(recorded: Recorded, repeated: Repeated, pairs: list[files.Pair]) -> bool:
