@@ -30,6 +30,7 @@ VARIABLES = {
     "POLYSHARE_TOKEN": "a token to use instead of the profile's",
     "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of models; default: 10 GiB",
     "POLYSHARE_SERVE_TOKEN": "the token that callers of [`polyshare serve`](../serving.md#over-http) must send",
+    "POLYSHARE_SEED": "set for a training's own program or image",
     "POLYSHARE_LINK, POLYSHARE_VERSION, POLYSHARE_CONTRACT": "set for the command of `fetch --watch --exec`",
     "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",

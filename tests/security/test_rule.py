@@ -68,6 +68,7 @@ DOORS = {
     "fetch_asset GET /{ref}/archive.tar": Door("use", query={"wait": "0"}),
     "fetch_asset GET /{ref}/onnx.tar": Door("use", (MODEL, TRANSLATION), query={"wait": "0"}),
     "fetch_asset GET /{ref}/triton/{name}.tar": Door("use", ONNX),
+    "register_model GET /environment/{ref}": Door("standing"),
     "govern GET /audit": Door("govern", query={"asset": "<id>"}),
     "govern GET /{ref}/grants": Door("govern"),
     "govern GET /{ref}/impact": Door("govern"),

@@ -43,7 +43,7 @@ def test_paths_exist(page: Path) -> None:
 def test_commands_and_their_flags_exist(page: Path) -> None:
     for line in re.findall(r"^polyshare ([a-z][^|#…\n]*)", "\n".join(_code(page)), re.MULTILINE):
         command: click.Command | None = polyshare
-        words = re.sub(r'"[^"]*"', "", line).split()
+        words = re.sub(r'"[^"]*"', "", line.partition(" -- ")[0]).split()
         while isinstance(command, click.Group) and words and not words[0].startswith("-"):
             command = command.get_command(click.Context(command), words.pop(0))
         assert command is not None, line

@@ -37,10 +37,12 @@ def assert_stored(world, asset, kind, expected):
 
 def test_request_of_a_training_with_defaults(world):
     dataset = world.dataset()
+    model = world.model(dataset.id)
     expected = {
         "schema": "polyshare/training/1",
         "environment": IMAGE,
         "program": None,
+        "seed": world.row(assets, model.id).request["seed"],  # a random one
         "parameters": {},
         "inputs": {"dataset": commitment(world, dataset.id)},
         "limits": {"wall_seconds": 600},
@@ -48,7 +50,7 @@ def test_request_of_a_training_with_defaults(world):
         "allow_revoked": False,
         "source": None,
     }
-    assert_stored(world, world.model(dataset.id), TrainingRequest, expected)
+    assert_stored(world, model, TrainingRequest, expected)
 
 
 def test_request_of_a_training_with_all_options(world):
@@ -59,6 +61,7 @@ def test_request_of_a_training_with_all_options(world):
         "environment": IMAGE,
         "program": "main.py",
         "contract": 3,
+        "seed": 7,
         "parameters": parameters,
         "inputs": {"dataset": commitment(world, dataset.id)},
         "limits": {"wall_seconds": 600, "gpus": 1},
@@ -67,7 +70,7 @@ def test_request_of_a_training_with_all_options(world):
         "allow_revoked": True,
         "source": CODE_ROOT,
     }
-    model = world.model(dataset.id, source=CODE, parameters=parameters, **options)
+    model = world.model(dataset.id, source=CODE, parameters=parameters, seed=7, **options)
     assert_stored(world, model, TrainingRequest, expected)
 
 
