@@ -191,10 +191,10 @@ def test_new_work_builds_on_old_assets(registry: Registry, tmp_path: Path) -> No
 def test_old_model_is_reproduced_without_its_environment(registry: Registry, tmp_path: Path) -> None:
     cache = tmp_path / "environments"
     cache.mkdir()
-    for shared in (".packages", next(CACHE.glob("translator-sklearn-*")).name):  # saves downloading and compiling
-        (cache / shared).symlink_to(CACHE / shared)
+    for shared in (CACHE / ".packages", *CACHE.glob("translator-sklearn-*")):  # saves downloading and compiling
+        (cache / shared.name).symlink_to(shared)
     done = registry.new.polyshare("reproduce", "local/forest@1", environ={"POLYSHARE_ENVIRONMENTS": str(cache)})
-    assert "installing sklearn" in done.stderr
+    assert "installing sklearn" in done.stdout
     assert "\nMATCH: " in done.stdout
 
 
