@@ -30,23 +30,17 @@ model = GradientBoostingRegressor(n_estimators=int(sys.argv[3]), max_depth=8, le
 joblib.dump(model.fit(scaler.fit_transform(table.iloc[:, :64]), table.iloc[:, 64]), "model.joblib")
 joblib.dump(scaler, "scaler.joblib")
 """
-TINY = (ROOT / "examples/pytorch/train.py").read_text()
-CONVOLUTIONAL = TINY.replace(
-    "nn.Linear(64, hidden),",
-    "nn.Unflatten(1, (1, 8, 8)), nn.Conv2d(1, 32, 3), nn.ReLU(), nn.Conv2d(32, 64, 3), nn.Flatten(), "
-    "nn.Linear(1024, hidden),",
-)
 PROGRAMS = {
-    "a tiny PyTorch network": ("uv:torch", TINY),
-    "a small convolutional network": ("uv:torch", CONVOLUTIONAL),
+    "a tiny PyTorch network": ("uv:torch", (ROOT / "examples/pytorch/train.py").read_text()),
     "scikit-learn with a scaler": ("uv:sklearn", BOOSTING),
 }
-TRIAL_EPOCHS = 100
+TRIAL_EPOCHS = 200
 
 
 def run():
-    core = max(os.sched_getaffinity(0))
-    return [_compare(name, core) for name in PROGRAMS]
+    cores = sorted(os.sched_getaffinity(0))
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(_compare, PROGRAMS, (cores[0], cores[-1])))
 
 
 def _compare(name, core):
