@@ -194,7 +194,8 @@ def test_model_of_cleaned_texts_refuses_raw_ones(trainings, tmp_path):
     trained = trainings.train(
         "sklearn", ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"]), tmp_path
     )
-    predictor, _ = trainings.translate(trained)
+    predictor, made = trainings.translate(trained)
+    assert "without saving" not in made.metadata["notes"]
     with pytest.raises(Refused, match="has raw texts, with capitals"):
         predictor.predict(trained.data)
     check_own_answers(predictor.predict(pd.DataFrame({"note": trained.own["x"]})), trained.own)

@@ -27,7 +27,8 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
                 return outcome
     nearest = prepared.nearest(samples, data.tables)
     outcome = prepared.describe(samples, nearest, is_complete=data.is_complete)
-    if unsaved := sorted({one.kind for one in transformers if one.place is None and one.classes is None}):
+    unsaved = sorted({one.kind for one in transformers if one.place is None and one.classes is None})
+    if unsaved and "removed" not in outcome.preprocessing:  # a model of texts contains its vectoriser
         outcome.preprocessing["reason"] += f"; the program fits {', '.join(unsaved)} without saving it"
     inputs = {name for one in samples for name in one.names or ()}
     target.add(outcome, model, [column for column in nearest.columns if column.name not in inputs], transformers)
