@@ -121,7 +121,9 @@ def training_code(
 
 
 def seed_or_random(chosen: int | None, random_bytes: Callable[[int], bytes]) -> int:
-    return int.from_bytes(random_bytes(4)) % (MAX_SEED + 1) if chosen is None else chosen
+    if chosen is not None:
+        return chosen
+    return int.from_bytes(random_bytes(4)) % (MAX_SEED + 1)
 
 
 def trained_by(training: Mapping[str, Any]) -> TrainedBy:

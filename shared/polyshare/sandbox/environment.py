@@ -138,7 +138,8 @@ def machine_class(threads: int, cores: int | None = None, *, with_gpus: bool = F
     `cores` is the number that a run sees. Libraries size their thread pools by it, so another number is stated.
     """
     threads = min(threads, len(os.sched_getaffinity(0)))
-    accelerator, driver = (with_gpus and gpus.models()) or ("none", "none")
+    models = gpus.models() if with_gpus else None
+    accelerator, driver = models or ("none", "none")
     found = {
         "architecture": platform.machine(),
         "cpu": cpu_level(),

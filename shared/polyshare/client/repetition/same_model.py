@@ -74,8 +74,7 @@ class Comparison:
 
     def _compare(self, file: str | None, signature: Mapping[str, Any] | None) -> Finding:
         """Translate one registered model, and its counterpart."""
-        own_signature = signature and self._with_own_paths(signature)
-        ours = self.translate(self.repeated.root, self._with_own_paths(file), own_signature)
+        ours = self.translate(self.repeated.root, self._with_own_paths(file), self._with_own_paths(signature))
         try:
             theirs = self.translate(self.registered.root, file, signature)
         except LimitExceeded:
