@@ -1,4 +1,4 @@
-"""Common pure-Python packages that have no wheel, and that the client builds by itself.
+"""Common pure-Python packages that have no wheel, so the client builds them.
 
 A build runs the package's code on the user's machine, and a requirements file can come from a stranger. So only these
 releases are built, and only if their archives have the hashes of those on PyPI.
