@@ -158,6 +158,20 @@ def test_terraform_installs_missing_controllers(
     assert variables == {"controllers": {}}
 
 
+def test_the_cores_of_a_gpu_node_are_no_room_for_the_controllers(tmp_path, monkeypatch):
+    answers = {path: answer for path, answer in cluster_api.read("whole").items() if "argoproj.io" not in path}
+    taint = {"key": "nvidia.com/gpu", "effect": "NoSchedule"}
+    answers["/api/v1/nodes"]["items"] = [
+        {"spec": {}, "status": {"allocatable": {"cpu": "1930m"}}},
+        {"spec": {"taints": [taint]}, "status": {"allocatable": {"cpu": "16"}}},
+    ]
+    variables = {}
+    with cluster_api.api_server(answers, tmp_path) as kubeconfig:
+        monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
+        list(check_controllers(KubernetesApi.of_kubeconfig("unused"), variables))
+    assert variables == {"controllers": {"small": True}}
+
+
 def test_variables_as_hcl() -> None:
     variables: Variables = {"controllers": {}}
     assign(variables, "network.cilium", True)

@@ -57,7 +57,7 @@ def _compare_with_other_nodes(nodes: list[Object], working: set[str]) -> Finding
 
 def _nodes_without(nodes: list[Object], processors: set[str]) -> str:
     """Lists the nodes with another processor, unless a taint keeps pods away."""
-    others = [node for node in nodes if _processor(node) not in processors and not _is_reserved(node)]
+    others = [node for node in nodes if _processor(node) not in processors and not is_reserved(node)]
     return ", ".join(f"{node['metadata']['name']} ({_processor(node)})" for node in others)
 
 
@@ -65,7 +65,8 @@ def _processor(node: Object) -> str:
     return str(node["metadata"].get("labels", {}).get("kubernetes.io/arch", "unknown"))
 
 
-def _is_reserved(node: Object) -> bool:
+def is_reserved(node: Object) -> bool:
+    """Whether a taint keeps ordinary pods away from the node."""
     return any(taint["effect"] != "PreferNoSchedule" for taint in node["spec"].get("taints") or ())
 
 

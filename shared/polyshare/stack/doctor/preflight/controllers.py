@@ -10,6 +10,7 @@ from polyshare.jobs.argo.kubernetes import KubernetesApi, kind
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_controllers import DEPLOYMENTS, PRODUCTS, controllers, installed_products, kinds
 from polyshare.stack.doctor.cluster_gpus import NODES
+from polyshare.stack.doctor.cluster_processors import is_reserved
 from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.preflight.variables import Variables, assign
 
@@ -33,7 +34,8 @@ def check_controllers(cluster: KubernetesApi, variables: Variables) -> Iterator[
         yield from controllers(EarlierResults(cluster))
         yield _check_ingress(cluster, variables)
         return
-    cores = sum(parse_quantity(node["status"]["allocatable"]["cpu"]) for node in cluster.list(NODES))
+    usable = [node for node in cluster.list(NODES) if not is_reserved(node)]
+    cores = sum(parse_quantity(node["status"]["allocatable"]["cpu"]) for node in usable)
     assign(variables, "controllers", {"small": True} if 0 < cores < _SMALL_CORES else {})
     what = "Knative and Argo"
     if is_terraforms:
