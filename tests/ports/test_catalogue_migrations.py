@@ -16,10 +16,12 @@ from alembic.config import Config
 from alembic.script import ScriptDirectory
 
 from polyshare.catalogue import Catalogue, engine, migrate, names, tables
+from polyshare.catalogue.__main__ import main
 from polyshare.errors import Conflict, Misconfigured, Unavailable
 from polyshare.stack.formats import FORMAT
 from tests.support import releases
-from tests.support.postgres_server import MakeDatabase, Server
+from tests.support.http_server import free_port
+from tests.support.postgres_server import MakeDatabase, Server, server
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
 
@@ -128,6 +130,16 @@ def test_upgrade_command_migrates_and_prints_revisions(tmp_path: Path) -> None:
     wrong = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False, env={})
     assert wrong.returncode == 64
     assert "POLYSHARE_DATABASE" in wrong.stderr
+
+
+@pytest.mark.slow
+def test_in_a_pod_the_command_waits_until_the_network_admits_it(monkeypatch):
+    monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+    port = free_port()
+    with ThreadPoolExecutor() as threads:
+        status = threads.submit(main, ["upgrade", "--database", f"postgresql://polyshare@127.0.0.1:{port}/postgres"])
+        with server(listen_addresses="127.0.0.1", port=str(port)):
+            assert status.result() == 0
 
 
 def test_missing_migration_is_reported(empty_database: MakeDatabase) -> None:

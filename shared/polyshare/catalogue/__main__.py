@@ -12,6 +12,7 @@ import os
 import sys
 from dataclasses import replace
 
+from polyshare.catalogue.admission import wait_for_admission
 from polyshare.catalogue.migrate import upgrade
 from polyshare.errors import PolyshareError
 from polyshare.settings import Settings
@@ -34,6 +35,7 @@ def main(arguments: list[str]) -> int:
             parser.error("name the database with --database or POLYSHARE_DATABASE")
     except SystemExit as ending:
         return 64 if ending.code else 0
+    wait_for_admission(options.database)
     try:
         print(_upgrade(options.database) if options.command == "upgrade" else _rebuild(options.database))
     except PolyshareError as error:

@@ -51,7 +51,9 @@ class User(Machine):
         """The answer of an operator's command, which uses KUBECONFIG."""
         given = {name: os.environ[name] for name in ("KUBECONFIG", "PATH")}
         options = "--cluster", "--namespace", NAMESPACE, "--json"
-        return dict(json.loads(self.polyshare(*command, *options, expect=None, timeout=3600, environ=given).stdout))
+        answer = json.loads(self.polyshare(*command, *options, expect=None, timeout=3600, environ=given).stdout)
+        assert "error" not in answer, answer
+        return dict(answer)
 
     def verified(self, asset: str) -> dict[str, Any]:
         """Fetch an asset again and verify it; returns its document."""

@@ -106,8 +106,11 @@ def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTal
 def _registry(out: Output, data: str | None) -> Iterator[Ports]:
     if data is None and "POLYSHARE_S3_ENDPOINT" in os.environ and "POLYSHARE_LEDGER_RPC" in os.environ:
         from polyshare.bootstrap import build
+        from polyshare.catalogue.admission import wait_for_admission
 
-        with closing(build(Settings.read(os.environ))) as ports:  # inside a cluster, with the functions' settings
+        settings = Settings.read(os.environ)  # inside a cluster, with the functions' settings
+        wait_for_admission(settings.database)
+        with closing(build(settings)) as ports:
             yield ports
     else:
         from polyshare.stack.embedded.opened import opened

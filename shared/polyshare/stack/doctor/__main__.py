@@ -7,22 +7,18 @@ from __future__ import annotations
 
 import argparse
 import os
-import socket
 import sys
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 
 import msgspec
-import sqlalchemy as sa
 
 from polyshare.bootstrap import open_store
+from polyshare.catalogue.admission import wait_for_admission
 from polyshare.settings import Settings
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_state import buckets, examine_state
 from polyshare.store.s3 import S3Store
-from polyshare.waiting import wait_until
-
-_POLICY_SECONDS = 10  # in which a network plugin admits a new pod
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +45,7 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
 
     servers = DirectServers(Settings.read(os.environ), options.namespace)
-    wait_until(lambda: _is_admitted(servers.settings), _POLICY_SECONDS, pause=0.5)
+    wait_for_admission(servers.settings.database)
     findings = attempt("buckets", buckets(servers)) if options.only_store else examine_state(servers)
     well = True
     for finding in findings:
@@ -57,16 +53,6 @@ def main(arguments: list[str]) -> int:
         well = well and finding.well
     _print({"well": well})
     return 0 if well else 1
-
-
-def _is_admitted(settings: Settings) -> bool:
-    """Whether the NetworkPolicies know this pod yet, which the database's port shows."""
-    url = sa.make_url(settings.database)
-    try:
-        socket.create_connection((url.host, url.port or 5432), timeout=2).close()
-    except OSError:
-        return False
-    return True
 
 
 def _print(document: object) -> None:

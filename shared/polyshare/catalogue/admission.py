@@ -1,0 +1,29 @@
+"""A network plugin lets a new pod reach the database only some seconds after the pod's start."""
+
+from __future__ import annotations
+
+import os
+import socket
+
+import sqlalchemy as sa
+
+from polyshare.waiting import wait_until
+
+_SECONDS = 20
+
+
+def wait_for_admission(database: str) -> None:
+    """In a pod, wait until the database's port answers. If it never does, the first query reports the cause."""
+    if "KUBERNETES_SERVICE_HOST" not in os.environ:
+        return
+    url = sa.make_url(database)
+    if url.host:
+        wait_until(lambda: _answers(url), _SECONDS, pause=0.5)
+
+
+def _answers(url: sa.URL) -> bool:
+    try:
+        socket.create_connection((url.host, url.port or 5432), timeout=2).close()
+    except OSError:
+        return False
+    return True
