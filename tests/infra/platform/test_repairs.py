@@ -123,7 +123,9 @@ def test_last_nights_dump_is_refused_until_the_rebuild(user):
 def rebuild():
     kubectl("-n", NAMESPACE, "create", "job", "--from=cronjob/rebuild", "rebuild-1")
     try:
-        wait(lambda: get("-n", NAMESPACE, "job", "rebuild-1")["status"].get("succeeded"), 600)
+        conditions = wait(lambda: get("-n", NAMESPACE, "job", "rebuild-1")["status"].get("conditions"), 600)
+        log = kubectl("-n", NAMESPACE, "logs", "job/rebuild-1")
+        assert conditions[0]["type"] in ("SuccessCriteriaMet", "Complete"), log
     finally:
         kubectl("-n", NAMESPACE, "delete", "job", "rebuild-1")
 
