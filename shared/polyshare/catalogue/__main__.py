@@ -12,8 +12,8 @@ import os
 import sys
 from dataclasses import replace
 
-from polyshare.catalogue.admission import wait_for_admission
 from polyshare.catalogue.migrate import upgrade
+from polyshare.catalogue.network_policy import wait_for_network_policy
 from polyshare.errors import PolyshareError
 from polyshare.settings import Settings
 
@@ -35,7 +35,7 @@ def main(arguments: list[str]) -> int:
             parser.error("name the database with --database or POLYSHARE_DATABASE")
     except SystemExit as ending:
         return 64 if ending.code else 0
-    wait_for_admission(options.database)
+    wait_for_network_policy(options.database)
     try:
         print(_upgrade(options.database) if options.command == "upgrade" else _rebuild(options.database))
     except PolyshareError as error:

@@ -106,10 +106,10 @@ def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTal
 def _registry(out: Output, data: str | None) -> Iterator[Ports]:
     if data is None and "POLYSHARE_S3_ENDPOINT" in os.environ and "POLYSHARE_LEDGER_RPC" in os.environ:
         from polyshare.bootstrap import build
-        from polyshare.catalogue.admission import wait_for_admission
+        from polyshare.catalogue.network_policy import wait_for_network_policy
 
         settings = Settings.read(os.environ)  # inside a cluster, with the functions' settings
-        wait_for_admission(settings.database)
+        wait_for_network_policy(settings.database)
         with closing(build(settings)) as ports:
             yield ports
     else:

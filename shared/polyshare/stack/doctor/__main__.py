@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from polyshare.bootstrap import open_store
-from polyshare.catalogue.admission import wait_for_admission
+from polyshare.catalogue.network_policy import wait_for_network_policy
 from polyshare.settings import Settings
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_state import buckets, examine_state
@@ -45,7 +45,7 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
 
     servers = DirectServers(Settings.read(os.environ), options.namespace)
-    wait_for_admission(servers.settings.database)
+    wait_for_network_policy(servers.settings.database)
     findings = attempt("buckets", buckets(servers)) if options.only_store else examine_state(servers)
     well = True
     for finding in findings:

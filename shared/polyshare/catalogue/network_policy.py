@@ -9,10 +9,10 @@ import sqlalchemy as sa
 
 from polyshare.waiting import wait_until
 
-_SECONDS = 20
+_SECONDS = 20  # kube-router takes about 1.5 s; the rest is a margin for busy nodes
 
 
-def wait_for_admission(database: str) -> None:
+def wait_for_network_policy(database: str) -> None:
     """In a pod, wait until the database's port answers. If it never does, the first query reports the cause."""
     if "KUBERNETES_SERVICE_HOST" not in os.environ:
         return
