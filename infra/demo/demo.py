@@ -34,6 +34,14 @@ FORWARD = f"kubectl --namespace {NAMESPACE} port-forward service/gateway {PORT}:
 _NAMESPACES = kind("v1", "namespaces", namespaced=False)
 _MAKE_SECRETS = (sys.executable, ROOT / "infra/terraform/make_secrets.py")
 _TERRAFORM = ("terraform", f"-chdir={ROOT}/infra/terraform/examples/kubernetes")
+_HOW_TO_USE = f"""
+The registry keeps running, with the organisation acme. To use it, leave this running:
+  {FORWARD}
+and in another terminal, in this folder:
+  . .venv/bin/activate
+  export POLYSHARE_CONFIG={{profile}}
+  polyshare list
+  polyshare run acme/forest --input examples/digit.csv"""
 
 
 @dataclass(frozen=True)
@@ -180,8 +188,10 @@ def terraform(trial: Trial, action: str) -> None:
             process = subprocess.Popen([*_TERRAFORM, *arguments, "-no-color"], env=environ, stdout=written)
             try:
                 process.wait()
-            finally:
-                process.wait()  # after Ctrl-C, Terraform still saves its state
+            except KeyboardInterrupt:
+                print("\nWait while Terraform saves its state. It reports unfinished work as errors.", flush=True)
+                process.wait()
+                raise
             if process.returncode:
                 raise subprocess.CalledProcessError(process.returncode, process.args)
 
@@ -230,7 +240,8 @@ def train_and_verify(trial: Trial) -> None:
     onnx = trial.folder / "onnx"
     shutil.rmtree(onnx, ignore_errors=True)
     polyshare("dataset", "add", ROOT / "examples/digits", "--name", "digits")
-    polyshare("model", "add", "--dataset", "acme/digits", "--image", "uv:sklearn", "--name", "forest", "--follow")
+    forest = "--image", "uv:sklearn", "--name", "forest", "--param", "estimator=random_forest"
+    polyshare("model", "add", "--dataset", "acme/digits", *forest, "--follow")
     polyshare("translate", "acme/forest", "--wait")
     translation = json.loads(output_of("polyshare", "translate", "acme/forest", "--json"))["id"]
     polyshare("fetch", translation, "-o", onnx)
@@ -251,8 +262,7 @@ def deploy(trial: Trial, registry: str, own_variables: str) -> None:
     log_in(trial)
     with forwarded_gateway():
         train_and_verify(trial)
-    print(f"\nThe registry keeps running. To use it, leave this running:\n  {FORWARD}")
-    print(f"and in another terminal:\n  export POLYSHARE_CONFIG={shlex.quote(str(trial.profile))}")
+    print(_HOW_TO_USE.format(profile=shlex.quote(str(trial.profile))))
 
 
 def remove(trial: Trial) -> None:

@@ -147,8 +147,9 @@ def segment(ref: str) -> str:
 def _no_answer(url: str, failure: Exception) -> Unavailable:
     server = "{0.scheme}://{0.netloc}".format(urllib.parse.urlsplit(url))
     if isinstance(failure, httpx.ConnectError) and "refused" in str(failure):
-        local = LOCAL.fullmatch(httpx.URL(url).host)
-        hint = "start the stack with polyshare up" if local else "check its address with polyshare login --url …"
+        hint = "check its address with polyshare login --url …"
+        if LOCAL.fullmatch(httpx.URL(url).host):
+            hint = "start the stack with polyshare up, or the port forward to your cluster"
         return Unavailable(f"{server} refuses connections: {hint}")
     return Unavailable(f"{server} does not answer: {str(failure) or type(failure).__name__}")
 
