@@ -86,7 +86,7 @@ def test_keras_zip_bomb_is_stopped(tmp_path) -> None:
 
 def test_code_in_a_state_dict_pickle_is_not_run(tmp_path) -> None:
     make("torch", tmp_path, "pickled", probing_code(tmp_path))
-    refused(tmp_path, "more than a state dict, and a pickle's code is not run")
+    refused(tmp_path, "is not a state dict, and a pickle's code is not run")
     assert not (tmp_path / "written").exists()
 
 
@@ -113,7 +113,7 @@ def test_state_dict_source_cannot_access_files(tmp_path) -> None:
 @pytest.mark.parametrize(
     ("stated", "sentence"),
     [
-        ({}, 'add the model\'s source, and to signature.json "source": "model.py", "class": "Net"'),
+        ({}, 'describe the model in signature.json, or with --signature. State "source": "model.py"'),
         ({"source": "model.py", "class": "Net"}, 'the inputs of a Net are unknown: add "inputs" to signature.json'),
         ({"source": "../model.py", "class": "Net"} | X, "names the \"source\" '../model.py', which is not there"),
         ({"source": "model.py", "class": "Nat"} | X, "model.py has no torch.nn.Module 'Nat'"),
