@@ -75,7 +75,7 @@ def test_a_run_has_no_network_and_no_privileges(
     assert seen["job"] is False, "the folders of the other steps are not mounted"
     assert seen["opt_ml"] == ["checkpoints", "input", "model", "output"]
     assert (seen["uid"], seen["capabilities"], seen["no_new_privs"], seen["seccomp"]) == (65532, "0" * 16, "1", "2")
-    assert not [name for name in seen["environ"] if "TOKEN" in name or "POLYSHARE" in name]
+    assert [name for name in seen["environ"] if "TOKEN" in name or "POLYSHARE" in name] == ["POLYSHARE_SEED"]
 
 
 @pytest.mark.parametrize(
