@@ -1,9 +1,15 @@
-# The modules of earlier releases would downgrade Knative, and then wait for a migration that refuses the database.
+# The modules of earlier releases would undo the upgrade of Knative and the servers, and then fail at the database.
 # They lack this provider, so Terraform stops before its first change, and prints the name of this resource.
+# Each format needs a new name for both.
 provider "terraform" {
-  alias = "format_5"
+  alias = "format_6"
 }
 
-resource "terraform_data" "to_roll_back_keep_the_newer_modules_and_read_docs_upgrade_md" {
-  provider = terraform.format_5
+resource "terraform_data" "to_roll_back_keep_the_newer_modules_of_format_6_and_read_docs_upgrade_md" {
+  provider = terraform.format_6
+}
+
+moved {
+  from = terraform_data.to_roll_back_keep_the_newer_modules_and_read_docs_upgrade_md
+  to   = terraform_data.to_roll_back_keep_the_newer_modules_of_format_6_and_read_docs_upgrade_md
 }
