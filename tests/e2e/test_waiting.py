@@ -106,7 +106,7 @@ async def test_two_instances_behind_a_pooler_stop_a_fleet_with_one_token(tmp_pat
 
 @pytest.mark.parametrize("released", ["registry", "follower"])
 async def test_release_and_this_checkout_work_together(tmp_path, released):
-    old, new = releases.environ(releases.RELEASES[max(releases.RELEASES)]), {"PYTHONPATH": ":".join(sys.path)}
+    old, new = releases.environ(releases.RELEASES[5]), {"PYTHONPATH": ":".join(sys.path)}
     with Machine(tmp_path, **(old if released == "registry" else new)).running() as machine:
         publisher = Publisher(machine)
         with publisher.follower(environ=old if released == "follower" else new):

@@ -1,4 +1,4 @@
-"""This checkout's client registers trainings on the registry of the newest release, which refuses later fields."""
+"""This checkout's client registers trainings on the registry of release 0.5.0, which refuses later fields."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_new_client_trains_on_a_released_registry(tmp_path: Path) -> None:
-    server = Machine(tmp_path, **releases.environ(releases.RELEASES[max(releases.RELEASES)]))
+    server = Machine(tmp_path, **releases.environ(releases.RELEASES[5]))
     new = Machine(tmp_path)
     code = tmp_path / "code"
     code.mkdir()
