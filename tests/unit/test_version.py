@@ -25,7 +25,7 @@ def test_page_and_api(tmp_path):
 
 
 @pytest.mark.parametrize("example", ["kubernetes", "aws/workloads"])
-def test_terraform_refuses_the_modules_of_earlier_formats(example):
+def test_the_rollback_guard_is_named_after_the_current_format(example):
     guard = (ROOT / "infra/terraform/examples" / example / "rollback.tf").read_text()
     resource = f"to_roll_back_keep_the_newer_modules_of_format_{FORMAT}_and_read_docs_upgrade_md"
     assert f'"{resource}" {{\n  provider = terraform.format_{FORMAT}\n' in guard
