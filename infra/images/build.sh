@@ -117,6 +117,7 @@ add_layers() {  # makes BASE the image that the last build starts from
   add_layer triton
 }
 
+echo "building the image $image" >&2
 if [ "$image" = base ]; then target=base; else lay_out; fi
 if [[ $engine == *docker* ]]; then  # BuildKit pushes the image itself, or writes an archive
   output=type=oci,dest=$context/image.tar,rewrite-timestamp=true
@@ -134,5 +135,5 @@ else
     for built in "$tag" ${layers:-}; do $engine rmi "$built" &>/dev/null || true; done
   fi
 fi
-rm -rf "$context/app"  # several GB for PyTorch; the image has them now
+rm -rf "$context/app" "$context/oci"  # several GB each for PyTorch; the image has their files
 echo "${name:+${name%:*}@}$digest"
