@@ -1,6 +1,6 @@
 """A real job in the image of each `uv:` environment, under podman (`make test-images`).
 
-The images are built by infra/images/build.sh, and removed after each test. To test published ones instead, set
+The images are built by infra/images/build.sh, and removed after their tests. To test published ones instead, set
 POLYSHARE_TEST_IMAGES to their prefix; PULL_ARGS has further options for podman pull.
 """
 
@@ -34,7 +34,7 @@ def test_a_trainer_and_its_translator(trainer, jobs):
 @pytest.mark.parametrize("gate", GATES)
 def test_a_gate_and_the_translator_of_onnx(gate, jobs):
     """All gates have the same programs, so each can serve a translation, on the CPU."""
-    jobs.images[pinned("gate")] = _image(pinned(gate))
+    jobs.gate = gate
     model = (ROOT / "tests/vectors/translation-format-2/model.onnx").read_bytes()
     jobs.translate({"model": {"model.onnx": model}}, "translator-onnx", opset=22)  # older runtimes lack the newest
 
@@ -43,12 +43,24 @@ def test_no_environment_is_left_out():
     assert {*TRAINERS, *GATES, *map(definitions.translator_of, TRAINERS), "translator-onnx"} == set(environment.names())
 
 
+@pytest.fixture(scope="module")
+def images():
+    """The images that podman has, by their environments."""
+    present = {}
+    yield present
+    _remove(present, set(present))
+
+
 @pytest.fixture
-def jobs(platform, client, tmp_path):
-    made = Jobs(platform, client, tmp_path)
-    yield made
-    if made.images:
-        subprocess.run(["podman", "rmi", *made.images.values()], check=True, capture_output=True)
+def jobs(platform, client, images, tmp_path):
+    yield Jobs(platform, client, images, tmp_path)
+    small_and_shared = {pinned("gate"), pinned("translator-onnx")}
+    _remove(images, images.keys() - small_and_shared)
+
+
+def _remove(images, references):
+    for reference in references:
+        subprocess.run(["podman", "rmi", images.pop(reference)], check=True, capture_output=True)
 
 
 def pinned(name):
@@ -58,9 +70,10 @@ def pinned(name):
 class Jobs:
     """Performs jobs with all their runs in images, as a cluster does."""
 
-    def __init__(self, platform, client, folder):
-        self.platform, self.client, self.folder = platform, client, folder
-        self.images = {}
+    def __init__(self, platform, client, images, folder):
+        self.platform, self.client, self.images, self.folder = platform, client, images, folder
+        self.gate = "gate"  # the environment whose image runs the gate
+        self.used = set()
 
     def perform(self, action, channels, **document):
         job = self.platform.add(action, channels, wall=900, **document)
@@ -75,12 +88,14 @@ class Jobs:
         environments = {"environment": pinned(translator), "gate": pinned("gate")}
         files = self.perform("translate", channels, translate={"opset": opset}, **environments)
         assert {"model.onnx", "certificate.json"} <= files.keys()
-        assert set(environments.values()) <= self.images.keys()
+        assert {pinned(translator), pinned(self.gate)} <= self.used
 
     def _prepare(self, reference, *_):
-        if reference not in self.images:
-            self.images[reference] = _image(reference)
-        return Prepared(reference, image=self.images[reference], python="python")
+        chosen = pinned(self.gate) if reference == pinned("gate") else reference
+        if chosen not in self.images:
+            self.images[chosen] = _image(chosen)
+        self.used.add(chosen)
+        return Prepared(reference, image=self.images[chosen], python="python")
 
 
 def _image(reference):
