@@ -364,7 +364,7 @@ def torch_branch_in_python(folder: Path) -> None:
     _state(folder, _fitted(Branching(), x, y), measures=["float32", [None, 30], ("range", [0, 2500])])
 
 
-@add("real", refused="state_dict")
+@add("real", refused="a pickle's code is not run: describe the model in signature.json")
 def torch_whole_module(folder: Path) -> None:
     """torch.save(model), whose pickle is code."""
     import torch
