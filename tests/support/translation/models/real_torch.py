@@ -163,6 +163,20 @@ def torch_unet_of_any_size(folder: Path) -> None:
     save(folder, fresh.numpy(), _answers(net, fresh))
 
 
+@add("real")
+def torch_whole_module_with_its_source(folder: Path) -> None:
+    """torch.save(model), described as the refusal of torch_whole_module advises."""
+    import torch
+
+    from tests.support.translation.models.real_torch_nets import UNet
+
+    x, fresh, _, _ = _digits()
+    net = _fitted(UNet(), x, (x > 0.5).float(), "binary_cross_entropy")
+    _state(folder, net, image=["float32", [None, 1, 8, 8]])
+    torch.save(net, folder / "model" / "model.pt")  # replaces the state dict
+    save(folder, fresh.numpy(), _answers(net, fresh))
+
+
 def _series() -> Any:
     """Windows of 24 days of temperatures, and the day after."""
     heat, _, after = real_arrays.weather(24)
