@@ -58,7 +58,7 @@ END
   if [ $target = functions ]; then
     uv build -q --wheel --no-build-isolation --python .venv/bin/python --out-dir "$context"
     python -m zipfile -e "$context"/polyshare-*.whl "$context/app"
-    rm -rf "$context"/polyshare-*.whl "$context/app/bin"
+    rm "$context"/polyshare-*.whl
     # Remove files that are not needed at run time.
     find "$context/app" -type d \( -name tests -o -name test -o -name SelfTest \) -prune -exec rm -rf {} +
     find "$context/app" \( -name '*.pyi' -o -name '*.c' -o -name '*.h' -o -name '*.pyx' -o -name '*.pxd' \) -delete
@@ -68,7 +68,9 @@ END
     [ "$image" = serve ] || find "$context/app/botocore/data" -mindepth 1 -maxdepth 1 -type d ! -name s3 ! -name sts ! -name kms -exec rm -rf {} +
   fi
   [[ $image != functions && $image != page ]] || python -m polyshare.page.runtime "$context" >/dev/null
-  # Remove files that differ between machines.
+  # Remove files that differ between machines. The packages' scripts name this checkout's Python, and RECORD has their hashes.
+  rm -rf "$context/app/bin"
+  sed -i '/^bin\//d' "$context"/app/*.dist-info/RECORD
   find "$context/app" \( -name direct_url.json -o -name uv_cache.json -o -name REQUESTED -o -name INSTALLER -o -name '.lock' \) -delete
   find "$context/app" -type d -name __pycache__ -prune -exec rm -rf {} +
   find "$context/app" "$context/share" -exec chmod u=rwX,go=rX {} +
