@@ -4,8 +4,9 @@ Both sides are calls in a running Python process, with the same SeaweedFS. The `
 files, and one run for all artifacts. Ours is the time until each dataset is acknowledged; the time until it is
 anchored comes from its status, where the registry records each stage.
 
-polyshare is slower, because a registration writes two objects and waits for the disk three times. The peer syncs no
-object.
+polyshare is slower, because a registration writes three objects and waits for the disk three times. The peer syncs no
+object. The third object marks the database's position, so that the registry can refuse an older copy of its database.
+These marks take about a fifth of the time.
 """
 
 from __future__ import annotations
