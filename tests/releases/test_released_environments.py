@@ -17,9 +17,10 @@ pytestmark = pytest.mark.slow
 LIST = "from polyshare.sandbox.environment import *; print(*(resolve(f'uv:{name}') for name in names()))"
 
 
-@pytest.mark.parametrize(("version", "number"), [("0.2.0", 2), ("0.3.0", 3), ("0.4.0", 4), ("0.5.0", 5)])
-def test_empty_machine_gets_the_files_of_a_release(version: str, number: int, tmp_path: Path) -> None:
+@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+def test_empty_machine_gets_the_files_of_a_release(number: int, tmp_path: Path) -> None:
     commit = releases.RELEASES[number]
+    version = f"0.{number}.0"
     released = subprocess.check_output([sys.executable, "-c", LIST], env=releases.environ(commit), text=True).split()
     assert set(released) == set(json.loads(sources.RELEASED.read_bytes())[version])
     for reference in released:
