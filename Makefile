@@ -97,6 +97,8 @@ test-tables: setup-dev  ## 2,000 generated tables trained, translated and predic
 	$(BIN)/python -m tests.translation.tables.all_estimators
 	$(BIN)/python -m tests.translation.tables.recorded_scores
 
+# Go's compiler, Terraform and its providers are short-lived, and would spend much of their time collecting garbage.
+test-terraform: export GOGC := 400
 test-terraform: .make/terraform/ready  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
 	PATH="$(TERRAFORM)/bin:$$PATH" PROVIDERS="$(TERRAFORM)/plugins" infra/terraform/test.sh
 
