@@ -107,7 +107,7 @@ def _started(command, path, body, folder):
     """Gives the process, its port, and the seconds until its first answer."""
     port, core = free_port(), max(os.sched_getaffinity(0))
     command = ["taskset", "-c", str(core), *(str(port) if word == "PORT" else word for word in command)]
-    environ = os.environ | {"PATH": f"{BIN}:{os.environ['PATH']}", "MLFLOW_DISABLE_TELEMETRY": "true"}
+    environ = os.environ | {"PATH": f"{BIN}:{os.environ['PATH']}"}
     environ["XDG_STATE_HOME"] = tempfile.mkdtemp(dir=folder)  # so that polyshare downloads the model each time
     begun = time.perf_counter()
     with (folder / "log").open("w") as log, psutil.Popen(command, env=environ, stdout=log, stderr=log) as process:
