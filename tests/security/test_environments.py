@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.sandbox import environment
+from polyshare.sandbox import environment, sources
 from tests.support.machine import Machine, wait_until
 from tests.support.parcels import write
 from tests.support.paths import CACHE, ROOT
@@ -16,9 +16,10 @@ from tests.support.paths import CACHE, ROOT
 
 @pytest.fixture
 def release(tmp_path: Path) -> Path:
-    """A copy of polyshare with editable environments."""
+    """A copy of polyshare with editable environments. It has no archive of released ones to fall back on."""
     for name in ("shared", "functions"):
         shutil.copytree(ROOT / name, tmp_path / "release" / name, ignore=shutil.ignore_patterns("__pycache__"))
+    (tmp_path / "release" / sources.RELEASED.relative_to(ROOT)).write_text("{}")
     return tmp_path / "release"
 
 
