@@ -14,7 +14,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from random import SystemRandom
 from urllib.parse import urlsplit
@@ -68,7 +68,7 @@ class Cable(socketserver.BaseRequestHandler):
     """Passes a connection on to the registry, while the cable is plugged in."""
 
     def handle(self) -> None:
-        with socket.create_connection((registry.hostname, registry.port or 80)) as far:
+        with suppress(ConnectionError), socket.create_connection((registry.hostname, registry.port or 80)) as far:
             other = {self.request: far, far: self.request}
             while True:
                 for end in select.select(list(other), [], [])[0]:
