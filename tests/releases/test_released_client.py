@@ -32,9 +32,8 @@ def test_old_client_registers_trains_fetches_and_verifies(number: int, tmp_path:
 
 
 def check_signed_training(client: Machine) -> None:
-    """The signature names the environment of the client's release, which an upgraded machine has."""
+    """The signature names the environment of the client's release, which the server installs from its archive."""
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", client.home / "key"], check=True)
-    client.polyshare("env", "install", "sklearn")
     training = ("--dataset", "local/digits", "--image", "uv:sklearn", "--name", "signed", "--no-translate")
     client.polyshare("model", "add", *training, "--sign", "key", "--follow")
     client.polyshare("fetch", "local/signed", "-o", "signed")
