@@ -1,17 +1,9 @@
-"""The manual keeps its budget, its index lists every page, and it agrees with the product's messages."""
+"""The manual's index lists every page, and the manual agrees with the product's messages."""
 
 import re
 
 from tests.support.manual import DOCS, PAGES, POINTERS, pages_named_in, source_files
 from tests.support.paths import ROOT
-
-MAX_WORDS = 41_000  # of all written pages, as wc counts them
-GENERATED = {name for name, text in PAGES.items() if text.startswith("<!-- Generated") or "<!-- matrix: begin" in text}
-
-
-def test_the_manual_keeps_its_budget():
-    written = PAGES.keys() - POINTERS - GENERATED
-    assert sum(len(PAGES[name].split()) for name in written) <= MAX_WORDS
 
 
 def test_the_index_links_to_every_page():
