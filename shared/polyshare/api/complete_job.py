@@ -71,6 +71,8 @@ class CompleteJob(Request):
     files: list[File] = []
     report: list[File] = []
     """Files that are not part of the result: logs, what a training saved, certificate of a failed translation."""
+    work: list[File] = []
+    """The rest of a training's working folder. Only readers of the model and of all its inputs can read these files."""
     metadata: dict[str, Any] = {}
     run: dict[str, Any] = {}
 
