@@ -14,10 +14,10 @@ import msgspec
 from polyshare.data.rules import Rules
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.hardware.providers import Target
+from polyshare.model_files.formats import PRETRAINED_PROCESSOR
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run, ignore_log
 from polyshare.translation import certificate, untrusted_files
-from polyshare.translation.recognition.pretrained import PROCESSOR
 from polyshare.translation.runs import DATA, MAX_ARRAYS, MAX_JSON
 
 LIMITS = Limits(memory_bytes=4 * 1024**3, processes=2048, wall_seconds=600)
@@ -155,7 +155,7 @@ def _companions(model: Path) -> list[Path]:
     """The files beside a model that belong to it. The model itself can't name others."""
     processing = _rules(model).get("processing")
     listed = processing.get("files", []) if processing else []
-    names = {DATA, f"{model.name}.data", f"{model.name}_data", *filter(PROCESSOR.fullmatch, listed)}
+    names = {DATA, f"{model.name}.data", f"{model.name}_data", *filter(PRETRAINED_PROCESSOR.fullmatch, listed)}
     return [path for path in map(model.with_name, sorted(names)) if path.is_file()]
 
 

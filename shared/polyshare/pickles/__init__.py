@@ -1,1 +1,1 @@
-"""Reads saved estimators without running them. Translators have a copy, so it imports only the standard library."""
+"""Reads saved estimators without running them. Translators have a copy, so it needs no other packages."""

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import re
-import zipfile
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from pathlib import Path
 
-from polyshare.pickles import versions
+from polyshare.model_files.formats import TORCH_ARCHIVES, Format, format_of
 
 # verify/javascript/page.html has the same pattern.
 _NAME = re.compile(
     r"(\.(pkl|pickle|joblib|dill|pt|pt2|pth|ckpt)(\.(gz|bz2|xz|lzma|z))?|(^|/)(pytorch_model[^/]*|training_args)\.bin)$",
     re.IGNORECASE,
 )
-_START = re.compile(rb"\x80[\x02-\x05]")  # the opcode PROTO, and its version
 _MOST_OPENED = 1000  # files; an asset can have millions
 
 
@@ -30,13 +29,6 @@ def on_disk(files: Mapping[str, str]) -> list[str]:
 
 
 def _has_pickle(place: str) -> bool:
-    with suppress(MemoryError, *versions.BROKEN), open(place, "rb") as file:
-        start = file.read(32)
-        file.seek(0)
-        if start.startswith(b"PK\x03\x04"):  # as torch.save writes
-            with zipfile.ZipFile(file) as archive:
-                return any(name.endswith("/data.pkl") for name in archive.namelist())
-        if not _START.match(start):
-            start = next(versions.chunks(file, start), b"")
-        return _START.match(start) is not None
+    with suppress(OSError):
+        return format_of(Path(place).resolve()) in (Format.PICKLE, *TORCH_ARCHIVES)
     return False

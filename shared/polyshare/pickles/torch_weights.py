@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pickle
 import re
-import zipfile
 from collections.abc import Iterable
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,6 +11,7 @@ from typing import Any, ClassVar
 
 import torch
 
+from polyshare.model_files.formats import Format, format_of
 from polyshare.pickles.nested import walk
 
 State = dict[str, torch.Tensor]
@@ -23,17 +23,13 @@ _NEEDED = re.compile(
 
 def read(path: Path) -> Any:
     """The content of a file of torch.save or safetensors. Objects of other classes become inert placeholders."""
-    if is_safetensors(path):
+    saved_as = format_of(path)
+    if saved_as is Format.SAFETENSORS:
         from safetensors.torch import load_file
 
         return load_file(path)
     reader = SimpleNamespace(__name__=__name__, Unpickler=_Unpickler, load=lambda file, **_: _Unpickler(file).load())
-    return torch.load(path, "cpu", reader, weights_only=False, mmap=zipfile.is_zipfile(path))
-
-
-def is_safetensors(path: Path) -> bool:
-    with path.open("rb") as file:
-        return file.read(9)[8:] == b"{"
+    return torch.load(path, "cpu", reader, weights_only=False, mmap=saved_as is Format.TORCH_SAVE)
 
 
 def states(content: Any) -> dict[tuple[str | int, ...], State]:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import bz2
-import gzip
-import lzma
+import pickle
 import re
 import struct
 import zipfile
-import zlib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import IO
+
+from polyshare.model_files import content
 
 TRANSLATORS = ("uv:translator-sklearn", "uv:translator-boosting")  # the environments that load such files
 
@@ -34,7 +33,6 @@ _MARKS = (  # a package or a trait, and a pattern whose groups are its version; 
     ("lightgbm 4.7", rb"_fitted_with_feature_names"),
     ("numpy 2", rb"numpy\._core"),
 )
-BROKEN = (OSError, ValueError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
 
 
 def saved_with(file: IO[bytes], limit: int = 8 * 1024**3) -> dict[str, str]:
@@ -48,8 +46,8 @@ def saved_with(file: IO[bytes], limit: int = 8 * 1024**3) -> dict[str, str]:
     found: dict[str, str] = {}
     data = b""
     file.seek(0)
-    with suppress(*BROKEN):  # the loader reports it
-        for chunk in chunks(file, start):
+    with suppress(*content.BROKEN):  # the loader reports it
+        for chunk in _chunks(file, start):
             data = data[-_OVERLAP:] + chunk
             for package, pattern in _MARKS:
                 if mark := re.search(pattern, data, re.DOTALL):
@@ -120,21 +118,16 @@ def _numbers(version: str) -> tuple[int, ...]:
     return tuple(map(int, re.findall(r"\d+", version)))
 
 
-def chunks(file: IO[bytes], start: bytes) -> Iterator[bytes]:
+def _chunks(file: IO[bytes], start: bytes) -> Iterator[bytes]:
     """The decompressed content of a pickle or a skops archive; nothing for other files."""
-    if start.startswith(b"PK\x03\x04"):
+    if start.startswith(content.ZIP):
         with zipfile.ZipFile(file) as archive:
             for name in archive.namelist():
                 if name == "schema.json" or name.endswith(".bin"):
                     with archive.open(name) as member:
                         while chunk := member.read(_CHUNK):
                             yield chunk
-    elif start.startswith(b"\x78"):
-        stream = zlib.decompressobj()
-        while not stream.eof and (packed := stream.unconsumed_tail or file.read(_CHUNK // 16)):
-            yield stream.decompress(packed, _CHUNK)
-    elif start.startswith(b"\x80"):
-        yield from iter(lambda: file.read(_CHUNK), b"")
-    elif start.startswith((b"\x1f\x8b", b"BZh", b"\xfd7zXZ", b"\x5d\0\0")):
-        with {0x1F: gzip, ord("B"): bz2}.get(start[0], lzma).open(file) as opened:
-            yield from iter(lambda: opened.read(_CHUNK), b"")
+        return
+    unpacked = content.unpacked(file)
+    if unpacked.read(1) == pickle.PROTO:
+        yield from iter(lambda: unpacked.read(_CHUNK), b"")

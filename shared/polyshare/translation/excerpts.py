@@ -9,6 +9,7 @@ from pathlib import Path, PurePosixPath
 from tempfile import TemporaryDirectory
 
 from polyshare.domain.manifest import check_path
+from polyshare.model_files.content import ZIP
 from polyshare.translation import mlmodel
 
 Read = Callable[[str, int, int], bytes]  # path, offset, length
@@ -17,7 +18,6 @@ DESCRIPTIONS = ("signature.json", mlmodel.NAME)
 MAX_BYTES = 16 * 1024 * 1024
 _MAX_FILES = 128
 _MAX_DEPTH = 16  # folders take disk space too
-_ZIP = b"PK\x03\x04"
 
 
 @contextmanager
@@ -37,12 +37,12 @@ def folder(sizes: Mapping[str, int], read: Read, file: str | None = None) -> Ite
             size, target = sizes[path], Path(place, check_path(path))
             length = min(size, left // (len(chosen) - number))
             left -= length
-            offset = size - length if length < size and read(path, 0, len(_ZIP)) == _ZIP else 0
+            offset = size - length if length < size and read(path, 0, len(ZIP)) == ZIP else 0
             data = read(path, offset, length) if length else b""
             with suppress(FileExistsError, IsADirectoryError, NotADirectoryError):  # a file with a folder's name
                 target.parent.mkdir(parents=True, exist_ok=True)
                 with target.open("wb") as copy:
-                    copy.write(_ZIP if offset else b"")
+                    copy.write(ZIP if offset else b"")
                     copy.seek(offset)  # the gap takes no disk space
                     copy.write(data)
         yield Path(place)

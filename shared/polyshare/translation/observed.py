@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 
 from polyshare.domain import decoding
+from polyshare.model_files import content
 from polyshare.translation.certificate import Preprocessing
-from polyshare.translation.recognition import content
 
 FOLDER = "polyshare-observed"
 FILE = f"{FOLDER}/models.json"

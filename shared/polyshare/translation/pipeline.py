@@ -17,6 +17,7 @@ import msgspec
 
 from polyshare.disk.hashing import hash_file
 from polyshare.errors import Invalid
+from polyshare.model_files import content, formats
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import (
@@ -30,7 +31,7 @@ from polyshare.translation import (
 )
 from polyshare.translation.dialogue import Dialogue
 from polyshare.translation.options import ConversionOptions
-from polyshare.translation.recognition import content, pretrained
+from polyshare.translation.recognition import pretrained
 from polyshare.translation.runs import BASES, DATA, MAX_JSON, Execute, LimitExceeded, Runs, TranslationFailed
 
 __all__ = ["Translated", "TranslationFailed", "translate"]
@@ -126,7 +127,7 @@ def _copy_processor(runs: Runs) -> None:
     if folder is None:
         return
     for path in folder.iterdir():
-        if pretrained.PROCESSOR.fullmatch(path.name) and content.is_file(path):
+        if formats.PRETRAINED_PROCESSOR.fullmatch(path.name) and content.is_file(path):
             shutil.copyfile(path, runs.processor / path.name)
 
 

@@ -21,10 +21,12 @@ from polyshare.domain.documents import json_problem, utf8
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
+from polyshare.model_files import content, formats
+from polyshare.model_files.formats import Format, format_of
 from polyshare.translation import mlmodel, observed
 from polyshare.translation.certificate import Feature, ImageStep, Reading, Series
 from polyshare.translation.observed import ObservedModel
-from polyshare.translation.recognition import boosting, content, jax, onnx, pretrained, sklearn, tensorflow, torch
+from polyshare.translation.recognition import jax, pretrained, sklearn
 
 GATE = "uv:gate"  # the environment of the gate
 DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
@@ -218,7 +220,7 @@ def _stated_translators(signature: Signature) -> list[Translator]:
 
 def _is_pretrained_weights(path: Path) -> bool:
     """Whether a file has the weights of a model that is a whole folder."""
-    return bool(pretrained.WEIGHTS.fullmatch(path.name) and pretrained.library(path.parent))
+    return bool(formats.PRETRAINED_WEIGHTS.fullmatch(path.name) and pretrained.library(path.parent))
 
 
 def _refuse_other_framework(folder: Path, place: Path, signature: Signature) -> None:
@@ -318,7 +320,7 @@ def _recognised(folder: Path, translators: list[Translator]) -> list[tuple[Trans
         if not matches and content.is_folder(path) and path.name != observed.FOLDER:
             waiting += path.iterdir()
         elif pretrained.library(path):  # without its own weights and modules, such as 2_Dense
-            own = (pretrained.WEIGHTS.pattern, r"\d+_\w+", r"(training_args|optimizer|scheduler|rng_state)\..*")
+            own = (formats.PRETRAINED_WEIGHTS.pattern, r"\d+_\w+", r"(training_args|optimizer|scheduler|rng_state)\..*")
             waiting += (one for one in path.iterdir() if not re.fullmatch("|".join(own), one.name))
     return sorted(found, key=lambda one: one[1])
 
@@ -340,12 +342,18 @@ def _signature(folder: Path) -> Signature:
         raise Invalid(f"the model's {name} can't be read: {json_problem(error, data)}") from error
 
 
+def _is_of_tensorflow(path: Path) -> bool:
+    if content.is_folder(path):
+        return content.is_file(path / "saved_model.pb")
+    return format_of(path) in (*formats.OF_KERAS, Format.TFLITE)
+
+
 def _booster(package: str, format: str) -> Translator:
     return Translator(
         name=package,
         environment="uv:translator-boosting",
         frameworks=(package,),
-        recognises=lambda path: boosting.package(path) == package,
+        recognises=lambda path: package in (format_of(path), sklearn.booster(path)),
         within=("scikit-learn", "sklearn"),
         takes=f"a model saved by {format}, or its estimator, alone or as the last step of a scikit-learn pipeline",
         opset=22,
@@ -380,7 +388,7 @@ TRANSLATORS: tuple[Translator, ...] = (
         name="tensorflow",
         environment="uv:translator-tensorflow",
         frameworks=("tensorflow", "keras", "tflite"),
-        recognises=tensorflow.recognises,
+        recognises=_is_of_tensorflow,
         takes="a SavedModel folder, a Keras model (.keras or .h5), a TFLite model",
         opset=18,
     ),
@@ -388,7 +396,7 @@ TRANSLATORS: tuple[Translator, ...] = (
         name="torch",
         environment="uv:translator-torch",
         frameworks=("pytorch", "torch"),
-        recognises=torch.recognises,
+        recognises=lambda path: format_of(path) in formats.OF_TORCH,
         takes="torch.export's .pt2, TorchScript, a state dict (.pt or .safetensors) with its source",
         opset=20,
     ),
@@ -399,7 +407,7 @@ TRANSLATORS: tuple[Translator, ...] = (
         name="keras-torch",
         environment="uv:translator-torch",
         frameworks=("keras-torch",),
-        recognises=tensorflow.is_keras,
+        recognises=lambda path: format_of(path) in formats.OF_KERAS,
         takes="a Keras model (.keras or .h5) on PyTorch, whose signature.json says so",
         opset=20,
         only_stated=True,
@@ -408,7 +416,7 @@ TRANSLATORS: tuple[Translator, ...] = (
         name="onnx",
         environment="uv:translator-onnx",
         frameworks=("onnx",),
-        recognises=onnx.recognises,
+        recognises=lambda path: format_of(path) is Format.ONNX,
         takes="an .onnx file, with its data files beside it if it has such",
         opset=26,
     ),

@@ -11,6 +11,7 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.model_files.formats import Format, format_of
 from polyshare.observer.check import matching
 from polyshare.observer.check.matching import Column
 from polyshare.observer.notes import Place, Transformer
@@ -156,9 +157,7 @@ def _with_nan(texts: np.ndarray) -> np.ndarray:
 
 def _load(place: Place) -> Any:
     """This is the sandbox of the program that wrote the file."""
-    with place.path.open("rb") as file:
-        is_skops = file.read(2) == b"PK"
-    if is_skops:
+    if format_of(place.path) is Format.SKOPS:
         from skops import io
 
         content = io.load(place.path, trusted=io.get_untrusted_types(file=place.path))

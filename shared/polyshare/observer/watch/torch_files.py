@@ -7,7 +7,6 @@ import os
 import re
 import sys
 import time
-import zipfile
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -18,6 +17,7 @@ from typing import Any
 
 import torch
 
+from polyshare.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.observer.notes import Model, Place, Received, stamp
 from polyshare.observer.watch import hooks, session, skeleton, torch_calls, torch_internals, torch_modules
 from polyshare.observer.watch.torch_modules import Called, Undescribed
@@ -26,7 +26,6 @@ from polyshare.pickles.nested import walk
 
 _MAX_FILES = 32
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
-_PRETRAINED_WEIGHTS = re.compile(r"(pytorch_|adapter_)?model(-\d+-of-\d+)?\.(safetensors|bin)")
 
 _onnx_files: list[tuple[Place, torch.nn.Module]] = []  # only the newest
 
@@ -69,26 +68,19 @@ def _files(started: float) -> list[Path]:
     """The new files that can have weights. Of very many, those that are named best, and the newest."""
     roots = [Path(os.environ[name]) for name in ("SM_MODEL_DIR", "SM_MODULE_DIR")]
     new = [path for root in roots for path in root.rglob("*") if path.is_file() and path.stat().st_mtime >= started]
-    found = [path for path in new if path.suffix == ".safetensors" or _members(path) & {"data.pkl", "archive_format"}]
+    found = [path for path in new if format_of(path) in OF_TORCH]
     found.sort(key=lambda path: ("best" in path.name.lower(), path.stat().st_mtime))
     return sorted(found[-_MAX_FILES:])
 
 
-def _members(path: Path) -> set[str]:
-    with suppress(OSError, zipfile.BadZipFile), path.open("rb") as file:
-        if file.read(2) == b"PK":
-            return {name.rpartition("/")[2] for name in zipfile.ZipFile(file).namelist()}
-    return set()
-
-
 def _models_in(path: Path, described: dict[object, Model]) -> list[Model]:
     if _is_pretrained(path.parent):
-        return [_of_folder(path.parent)] if _PRETRAINED_WEIGHTS.fullmatch(path.name) else []
+        return [_of_folder(path.parent)] if PRETRAINED_WEIGHTS.fullmatch(path.name) else []
     place = Place(path, stamp(path))
-    members = _members(path)
-    if "constants.pkl" in members:
+    saved_as = format_of(path)
+    if saved_as is Format.TORCH_SCRIPT:
         return [_of_program(place, torch.jit.load(path))]
-    if "archive_format" in members:
+    if saved_as is Format.TORCH_EXPORT:
         program = torch.export.load(path)
         return [_of_program(place, program.module(), rows=len(program.example_inputs[0][0]))]
     return list(_of_weights(place, described))

@@ -6,8 +6,9 @@ import re
 from functools import lru_cache
 from pathlib import Path
 
+from polyshare.model_files import content
+from polyshare.model_files.formats import Format, format_of
 from polyshare.pickles import versions
-from polyshare.translation.recognition import content
 
 _BOOSTERS = re.compile(rb"(xgboost|lightgbm|catboost)\.")  # a module, not a word of a vocabulary
 _PACKAGE = re.compile(rb"sklearn\.([a-z_]+)")
@@ -50,10 +51,11 @@ def _later_booster(path: Path, _state: tuple[int, int]) -> str | None:
 
 def _modules(path: Path) -> bytes | None:
     """The part of a skops archive, pickle or joblib file that names its modules; None for other files."""
-    schema = content.member(path, "schema.json", _MAX_SCHEMA)  # written by skops
-    if schema is not None:
-        return schema
-    head = content.head(path)
-    pickle = content.unpacked(content.head(path, 1024 * 1024) if head.startswith(b"BZh") else head)  # a whole block
+    found = format_of(path)
+    if found is Format.SKOPS:
+        return content.member(path, "schema.json", _MAX_SCHEMA)
+    if found is not Format.PICKLE:
+        return None
+    pickle = content.unpacked_head(path)
     named = b"sklearn." in pickle or b"imblearn." in pickle or _BOOSTERS.search(pickle)
-    return pickle if content.is_pickle(pickle) and named else None
+    return pickle if named else None

@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.model_files.formats import BOOSTERS, format_of
 from polyshare.programs.translators.boosting.booster_estimator import BoosterEstimator
 from polyshare.programs.translators.boosting.forest import Converted
 from polyshare.programs.translators.common.harness import Unsupported
@@ -98,15 +99,8 @@ def _is_booster(model: Any) -> bool:
 
 def _format_of(path: Path) -> str:
     """The package whose own format a file has, by its first bytes, or ""."""
-    with path.open("rb") as file:
-        start = file.read(64)
-    if start[:4] == b"CBM1":
-        return "catboost"
-    if start[:5] == b"tree\n":
-        return "lightgbm"
-    if start.lstrip()[:1] == b"{" or start[:4] == b"binf":
-        return "xgboost"
-    return ""
+    saved_as = format_of(path)
+    return str(saved_as) if saved_as in BOOSTERS else ""
 
 
 def converted(trees: Any, classes: list[Any], dtype: str, opset: int) -> Converted:

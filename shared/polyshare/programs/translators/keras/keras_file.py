@@ -14,6 +14,7 @@ from typing import Any
 import h5py
 import keras
 
+from polyshare.model_files.formats import Format, format_of
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.keras import keras_custom
 from polyshare.programs.translators.networks import graph
@@ -93,8 +94,7 @@ def open_model(path: Path, stated: Mapping[str, Any] = {}) -> KerasModel:
 
 
 def _load(path: Path, arguments: dict[str, Any] | None) -> Any:
-    with path.open("rb") as file:
-        ending = ".keras" if file.read(2) == b"PK" else ".h5"
+    ending = ".h5" if format_of(path) is Format.HDF5 else ".keras"
     if path.suffix != ending:  # Keras decides by the ending
         raise harness.Unsupported(f"{path.name} is a Keras file, whose name must end in {ending}: rename it")
     parts = _configured_parts(path)

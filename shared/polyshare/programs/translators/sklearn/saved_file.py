@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from polyshare.model_files.formats import Format, format_of
 from polyshare.pickles import versions
 from polyshare.programs.translators.common.harness import Unsupported, caveats
 from polyshare.starting import lasting_imports
@@ -20,8 +21,7 @@ def read(path: Path) -> tuple[Any, dict[str, Any]]:
     """The object in a file, and how it was loaded. Raises Unsupported."""
     warnings.filterwarnings("ignore")
     limits = check_versions(path)
-    with path.open("rb") as file:
-        is_skops = file.read(4) == b"PK\x03\x04"
+    is_skops = format_of(path) is Format.SKOPS
     try:
         if is_skops:
             with lasting_imports():

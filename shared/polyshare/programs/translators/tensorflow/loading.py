@@ -17,6 +17,7 @@ import onnx
 import tensorflow as tf
 import tf2onnx
 
+from polyshare.model_files.formats import Format, format_of
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.keras import keras_file
 from polyshare.programs.translators.networks import graph, purity
@@ -55,9 +56,7 @@ def load(path: Path, stated: dict[str, Any]) -> Loaded:
     """
     if path.is_dir():
         return _saved_model(path)
-    with path.open("rb") as file:
-        head = file.read(8)
-    if head[4:8] == b"TFL3":
+    if format_of(path) is Format.TFLITE:
         return _lite(path)
     opened = keras_file.open_model(path, stated)
     return _from_function(opened.call, _with_free_batch(opened), opened.outputs, opened.kind, "keras, safe mode")

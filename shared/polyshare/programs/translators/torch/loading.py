@@ -12,7 +12,6 @@ import math
 import os
 import random
 import warnings
-import zipfile
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,6 +23,7 @@ import numpy as np
 import torch
 from torch.utils import _pytree as pytree
 
+from polyshare.model_files.formats import Format, format_of
 from polyshare.pickles import torch_weights
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.networks import graph, purity, training_source
@@ -75,29 +75,18 @@ class Flat(torch.nn.Module):
         return pytree.tree_leaves(self.module(*values))
 
 
-SELF_DESCRIBING = ("keras", "exported")  # kinds of file that need no signature.json
-
-
-def kind_of(path: Path) -> str:
-    """The kind of a file by its first bytes and the names in its archive: keras, exported, script or state dict."""
-    head = _head(path)
-    members = _members(path) if head[:2] == b"PK" else set()
-    if "model.weights.h5" in members or head[:4] == b"\x89HDF":
-        return "keras"
-    if "archive_format" in members or "serialized_exported_program.json" in members:
-        return "exported"
-    return "script" if "constants.pkl" in members else "state dict"
+SELF_DESCRIBING = (Format.KERAS, Format.HDF5, Format.TORCH_EXPORT)  # these need no signature.json
 
 
 def load(folder: Path, file: str, stated: dict[str, Any]) -> Loaded:
     """Load the model in `folder`; `stated` is its description. Raises harness.Unsupported."""
     path = folder / file
-    match kind_of(path):
-        case "keras":
+    match format_of(path):
+        case Format.KERAS | Format.HDF5:
             return _keras(path)
-        case "exported":
+        case Format.TORCH_EXPORT:
             return _exported(path)
-        case "script":
+        case Format.TORCH_SCRIPT:
             return _script(path, stated)
         case _:
             return _state_dict(folder, path, stated)
@@ -186,7 +175,7 @@ def _script(path: Path, stated: dict[str, Any]) -> Loaded:
 
 
 def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
-    by = "safetensors" if torch_weights.is_safetensors(path) else "torch.load, weights only"
+    by = "safetensors" if format_of(path) is Format.SAFETENSORS else "torch.load, weights only"
     state = _state(path, stated)
     source, kind = stated.get("source"), stated.get("class")
     if observed := stated.get("skeleton"):
@@ -326,17 +315,6 @@ def _with_zeros(_: Any, given: tuple[Any, ...], named: dict[str, Any], answer: t
 def _outputs(count: int, inputs: list[str]) -> list[str]:
     names = ["output"] if count == 1 else [f"output_{i}" for i in range(count)]
     return graph.distinct(names, inputs)
-
-
-def _head(path: Path) -> bytes:
-    with path.open("rb") as file:
-        return file.read(9)
-
-
-def _members(path: Path) -> set[str]:
-    """The file names, without folders, in a zip archive."""
-    with zipfile.ZipFile(path) as archive:
-        return {name.rsplit("/", 1)[-1] for name in archive.namelist()}
 
 
 def _dtype(name: str) -> torch.dtype:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import torch
 
+from polyshare.model_files.formats import format_of
 from polyshare.programs.signature import Conversion
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.networks import first_step
@@ -19,7 +20,7 @@ def load(folder: Path, file: str) -> harness.Ready:
         model = pretrained.load(folder / file, {})
         return lambda _: _answer(model)
     early = None  # other files can be loaded only once the signature is known
-    if loading.kind_of(folder / file) in loading.SELF_DESCRIBING:
+    if format_of(folder / file) in loading.SELF_DESCRIBING:
         early = loading.load(folder, file, {})
 
     def ready(signature: Conversion) -> harness.Answer:
