@@ -8,10 +8,12 @@ import shutil
 import subprocess
 import time
 from hashlib import sha256
+from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
+from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
 from polyshare.api import InboxCredentials
@@ -126,6 +128,23 @@ def test_new_marker_creates_a_new_version(stack: Machine, inbox: Inbox) -> None:
     assert contract.supersedes == first["address"]
     inbox.put("growing", {"a": b"1, corrected"}, b'{"metadata": {"month": 2}}')  # unchanged marker
     inbox.wait("growing", "registered", version=3)
+
+
+def test_equal_bytes_with_another_etag_add_no_version_and_stay_erased(stack: Machine, inbox: Inbox) -> None:
+    def upload_in_parts(file: str) -> None:
+        time.sleep(1)  # the store counts whole seconds
+        config = TransferConfig(multipart_threshold=1)
+        inbox.s3.upload_fileobj(BytesIO(b"1,2\n"), inbox.key.bucket, inbox.key.prefix + file, Config=config)
+
+    for file in ("repeated.csv", "erased.csv"):
+        inbox.s3.put_object(Bucket=inbox.key.bucket, Key=inbox.key.prefix + file, Body=b"1,2\n")
+    repeated = inbox.wait("repeated.csv", "registered")
+    erased = inbox.wait("erased.csv", "registered")["id"]
+    stack.json("erase", erased, "--yes", erased)
+    upload_in_parts("repeated.csv")
+    upload_in_parts("erased.csv")
+    assert "were erased" in inbox.wait("erased.csv", "refused")["reason"]
+    assert inbox.wait("repeated.csv", "registered") == repeated
 
 
 def test_single_file_and_spark_folder_become_datasets(stack: Machine, inbox: Inbox, tmp_path: Path) -> None:

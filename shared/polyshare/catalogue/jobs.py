@@ -46,6 +46,8 @@ class IngestFiles(msgspec.Struct, frozen=True):
     key_digest: str
     earlier: str = ""  # the id of the version that it builds on
     unchanged_size: int = 0  # of the files that this version has
+    marker: str = ""  # the marker's key in the inbox
+    document_digest: str = ""  # of dataset.json, if the folder has one
 
 
 class JobRow(msgspec.Struct, frozen=True, kw_only=True):

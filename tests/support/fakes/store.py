@@ -42,6 +42,7 @@ class MemoryStore:
         self._uploads: dict[str, _Upload] = {}
         self._started = 0
         self._secret = os.urandom(16)
+        self.has_random_etags = False  # as in S3 with SSE-KMS
 
     def put(self, bucket: Bucket, key: str, data: bytes, *, if_absent: bool = False) -> bool:
         if if_absent and (bucket, key) in self._objects:
@@ -174,6 +175,8 @@ class MemoryStore:
         return hmac.new(self._secret, text.encode(), hashlib.sha256).hexdigest()
 
     def _place(self, bucket: Bucket, key: str, data: bytes, etag: str, sha256: str | None) -> None:
+        if self.has_random_etags:
+            etag = os.urandom(16).hex()
         self._objects[bucket, key] = _Object(data, Head(len(data), etag, sha256), self._clock.now())
 
     def _find(self, bucket: Bucket, key: str) -> _Object:

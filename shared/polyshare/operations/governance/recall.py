@@ -25,6 +25,7 @@ from polyshare.operations.governance.erasure import finish_erasing, require_purg
 from polyshare.operations.governance.following import follow, translations_of
 from polyshare.operations.governance.govern import check_registered, locked
 from polyshare.operations.governance.impact import family, impact
+from polyshare.operations.inbox import receipts
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.journal.changes import ErasureBegun, Revoked
 from polyshare.operations.rule import caller_values, models, models_of, translates
@@ -169,6 +170,7 @@ def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset
         return False
     if asset.kind == Kind.TRANSLATION:
         pin_before_change(connection, ports, asset)
+    receipts.save_before_erasure(connection, ports, asset)
     note(connection, caller, "erase", asset, now)
     change = ErasureBegun(at=now, time=now)
     if asset.record is None:  # a failed upload is not in the journal

@@ -80,10 +80,15 @@ class _Commit(msgspec.Struct):
     removed: list[str] = []
 
 
-def check(ports: Ports, arrival: Arrival) -> Drop:
+def read_document(ports: Ports, objects: Objects) -> bytes | None:
+    """The bytes of a source's dataset.json, if it has one. Raises TooLarge."""
+    return None if objects.document is None else ports.inbox().get(objects.document.key, limit=LARGEST_DOCUMENT)
+
+
+def check(ports: Ports, arrival: Arrival, document: bytes | None) -> Drop:
     """Returns the content of dataset.json, or its defaults. Raises the reason for refusing the source."""
     objects = arrival.objects
-    drop = Drop() if objects.document is None else _read(ports, objects.document)
+    drop = Drop() if objects.document is None else _parse(objects.document, document)
     _check_names(arrival)
     _check_files(arrival)
     _check_commits(ports, objects)
@@ -106,11 +111,6 @@ def admit(connection: sa.Connection, arrival: Arrival, drop: Drop) -> Limit | No
     caller = inbox_caller(organisation)
     visibility = admit_version(connection, caller, organisation, name, Kind.DATASET, drop.visibility, arrival.now)
     limit = limit_of(connection, organisation, name, visibility, objects)
-    if limit is not None and limit.visibility == Visibility.PRIVATE:
-        raise Invalid(
-            f"{limit.reason}, and datasets from the inbox can't be private:"
-            " change that with polyshare visibility, or use another name"
-        )
     if visibility == Visibility.PRIVATE:
         raise Invalid(
             f"the last version of {organisation}/{name} is private, and datasets from the inbox can't be:"
@@ -160,8 +160,7 @@ def _check_not_overwritten(ports: Ports, arrival: Arrival) -> None:
         raise Invalid(f"{path} was overwritten after {marker} was written: upload {marker} again")
 
 
-def _read(ports: Ports, marker: StoredObject) -> Drop:
-    body = ports.inbox().get(marker.key, limit=LARGEST_DOCUMENT)
+def _parse(marker: StoredObject, body: bytes | None) -> Drop:
     try:
         drop: Drop = decode(body or b"{}", Drop)
         check_metadata(drop.metadata)

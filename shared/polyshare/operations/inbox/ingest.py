@@ -19,7 +19,7 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.listing import write
 from polyshare.domain.manifest import LIST
 from polyshare.errors import Misconfigured, NotFound, PolyshareError, Unavailable
-from polyshare.operations.inbox.admission import Arrival, Drop, admit, check
+from polyshare.operations.inbox.admission import Arrival, Drop, admit, check, read_document
 from polyshare.operations.inbox.earlier import find_earlier, inbox_caller
 from polyshare.operations.inbox.fingerprints import Fingerprints, key_of
 from polyshare.operations.inbox.known import known_drop
@@ -41,7 +41,8 @@ def begin(ports: Ports, marker: StoredObject, objects: Objects) -> int:
     """Queue the ingest of a new source, or record its refusal. Returns 1 if this call queued it, else 0."""
     arrival = _arrival(ports, marker, objects)
     try:
-        drop = check(ports, arrival)
+        document = read_document(ports, objects)
+        drop = check(ports, arrival, document)
     except (Misconfigured, NotFound, Unavailable):  # the marker can't be read now: this says nothing about the dataset
         raise
     except DiskFull as error:  # nothing is recorded, so a later look ingests the source when there is room
@@ -52,7 +53,7 @@ def begin(ports: Ports, marker: StoredObject, objects: Objects) -> int:
         return 0
     job = ports.new_id()
     asset = ports.new_id()  # unless the dataset was reserved
-    inbox = _save_list(ports, arrival, job)
+    inbox = _save_list(ports, arrival, job, document)
     if arrival.reserved is None:
         _save_fingerprints(ports, arrival, asset)
     queued = _queue(ports, arrival, drop, asset, job, inbox)
@@ -74,7 +75,7 @@ def _arrival(ports: Ports, marker: StoredObject, objects: Objects) -> Arrival:
     return Arrival(marker, objects, organisation, name, reserved, now, earlier)
 
 
-def _save_list(ports: Ports, arrival: Arrival, job: str) -> IngestFiles:
+def _save_list(ports: Ports, arrival: Arrival, job: str, document: bytes | None) -> IngestFiles:
     """Store the list of the files for the job."""
     target, objects = BytesIO(), arrival.objects
     write(arrival.files(), target)
@@ -89,6 +90,8 @@ def _save_list(ports: Ports, arrival: Arrival, job: str) -> IngestFiles:
         key_digest=str(digest_bytes(data)),
         earlier=arrival.earlier.id if arrival.earlier else "",
         unchanged_size=arrival.unchanged_size,
+        marker=arrival.marker.key,
+        document_digest="" if document is None else str(digest_bytes(document)),
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import sqlalchemy as sa
@@ -27,7 +28,7 @@ def known_drop(connection: sa.Connection, marker: StoredObject, objects: Objects
     if same is None or same.erased is not None:
         return same
     is_revoked = same.revoked is not None and same.revoked < marker.modified
-    return None if is_revoked or _is_superseded(connection, same.asset, marker) else same
+    return None if is_revoked or is_superseded(connection, same.asset, marker.modified) else same
 
 
 def note_repetition(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any]) -> None:
@@ -52,19 +53,23 @@ def drops_of(objects: Objects) -> sa.Select[Any]:
     return OUTCOMES.where(inbox_drops.c.prefix == objects.source)
 
 
-def _exact_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
-    """The drop with this very upload of the marker."""
-    return connection.execute(drops_of(objects).where(inbox_drops.c.etag == objects.identity(marker)["etag"])).first()
+def is_superseded(connection: sa.Connection, asset: str, uploaded: float, before: float = math.inf) -> bool:
+    """Whether an asset had a successor, from the inbox or from elsewhere, when a marker was uploaded.
 
-
-def _is_superseded(connection: sa.Connection, asset: str, marker: StoredObject) -> bool:
-    """Whether an asset had a successor, from the inbox or from elsewhere, when a marker was uploaded."""
+    Only the successors that were created earlier than `before` count, so that an ingest can leave out its own dataset.
+    """
+    is_candidate = assets.c.created < before
     has_not_failed = assets.c.state != State.FAILED
-    if connection.scalar(later_drops(asset).where(has_not_failed)):
+    if connection.scalar(later_drops(asset).where(is_candidate, has_not_failed)):
         return True
     first = get_asset(connection, asset)
     if first.version is None:
         return False
     later = assets.c.organisation == first.organisation, assets.c.name == first.name, assets.c.version > first.version
-    was_there = assets.c.created < marker.modified + 1  # stores count whole seconds
-    return connection.scalar(sa.select(assets.c.id).where(*later, was_there).limit(1)) is not None
+    was_there = assets.c.created < uploaded + 1  # stores count whole seconds
+    return connection.scalar(sa.select(assets.c.id).where(*later, is_candidate, was_there).limit(1)) is not None
+
+
+def _exact_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
+    """The drop with this very upload of the marker."""
+    return connection.execute(drops_of(objects).where(inbox_drops.c.etag == objects.identity(marker)["etag"])).first()

@@ -9,6 +9,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import fail_asset
 from polyshare.catalogue.locks import lock
+from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind, State, Visibility, check_name
@@ -16,7 +17,7 @@ from polyshare.errors import Invalid, Mismatch, PolyshareError, TooLarge
 from polyshare.operations.inbox.admission import Arrival
 from polyshare.operations.inbox.earlier import inbox_caller
 from polyshare.operations.inbox.known import known_drop
-from polyshare.operations.inbox.status import show
+from polyshare.operations.inbox.status import REFUSED, show
 from polyshare.operations.registration.reserve import fail
 from polyshare.operations.tallies import Tally, increase
 from polyshare.operations.webhooks.queue import announce
@@ -43,8 +44,21 @@ def refuse(ports: Ports, arrival: Arrival, error: PolyshareError) -> None:
 def show_refusal(ports: Ports, arrival: Arrival, error: PolyshareError) -> None:
     """Write the status. Unless it was there already, also log the refusal and count it."""
     if show(ports, arrival.objects, {"state": "refused", "reason": error.message}, arrival.marker):
-        _log.warning("inbox: %s was refused: %s", arrival.objects.source, error.message)
-        increase(ports, Tally.INBOX_TOO_LARGE if isinstance(error, TooLarge) else Tally.INBOX_INVALID)
+        log_refusal(ports, arrival.objects.source, error)
+
+
+def log_refusal(ports: Ports, source: str, error: PolyshareError) -> None:
+    """Log a refusal and count it. Don't call this inside a transaction."""
+    _log.warning("inbox: %s was refused: %s", source, error.message)
+    increase(ports, Tally.INBOX_TOO_LARGE if isinstance(error, TooLarge) else Tally.INBOX_INVALID)
+
+
+def mark_refused(connection: sa.Connection, asset: str, now: float) -> None:
+    """Mark a dataset as refused after its ingest. It loses its metadata, which may be those of an erased version."""
+    connection.execute(
+        assets.update().where(assets.c.id == asset).values(fields={}, visibility=Visibility.ORGANISATION)
+    )
+    add_stage(connection, asset, REFUSED, now)
 
 
 def _add_failed_dataset(connection: sa.Connection, ports: Ports, arrival: Arrival, reason: str) -> str:

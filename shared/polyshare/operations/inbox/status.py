@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.stages import has_stage
 from polyshare.catalogue.tables import assets, inbox_drops, stages
 from polyshare.context import Ports
 from polyshare.domain import decoding
@@ -18,6 +19,7 @@ from polyshare.operations.inbox.withdrawals import RESTRICTED
 from polyshare.ports import StoredObject
 
 LATER_FILES = "later files"  # a stage: files were uploaded after the version's marker
+REFUSED = "refused"  # a stage: the ingest found withdrawn files
 LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
 _NOTICE = sa.select(stages.c.detail).where(stages.c.asset == assets.c.id, stages.c.stage == RESTRICTED)
 _LATER = sa.select(stages.c.detail).where(stages.c.asset == assets.c.id, stages.c.stage == LATER_FILES).limit(1)
@@ -26,6 +28,7 @@ OUTCOMES = sa.select(
     *assets.c["state", "reason", "version", "address", "erased", "revoked"],
     _NOTICE.scalar_subquery().label("notice"),
     _LATER.scalar_subquery().label("later_files"),
+    has_stage(assets.c.id, REFUSED).label("is_refused"),
 ).outerjoin(assets, assets.c.id == inbox_drops.c.asset)
 TEMPORARY = {"state": "ignored", "reason": "this is the name of a hidden or temporary file: rename it to register it"}
 
@@ -48,6 +51,8 @@ def outcome(row: sa.Row[Any], *, waiting_reason: str | None = None) -> dict[str,
     """The status of a row of OUTCOMES. With a `waiting_reason`, its version lacks files that the folder has by now."""
     if row.problem or not row.asset:
         return {"state": "refused", "reason": row.problem}
+    if row.is_refused:
+        return {"state": "refused", "reason": row.reason}
     if row.state not in (State.REGISTERED, State.FAILED):
         return {"id": row.asset, "state": "ingesting"}
     status = {"id": row.asset, "state": row.state, "version": row.version, "address": row.address, "reason": row.reason}

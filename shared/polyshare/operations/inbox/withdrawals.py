@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -19,6 +19,10 @@ RESTRICTED = "restricted"  # a stage; its detail says why a version has fewer re
 _WAS_SET = sa.exists().where(audit.c.asset == assets.c.id, audit.c.action == "visibility")
 
 
+class Withdrawn(Invalid):
+    """An upload would undo an erasure, a revocation or a restriction."""
+
+
 @dataclass(frozen=True, slots=True)
 class Limit:
     """The widest visibility of a new version, and the reason."""
@@ -28,30 +32,28 @@ class Limit:
 
 
 def check_not_withdrawn(connection: sa.Connection, marker: StoredObject, objects: Objects) -> None:
-    """Raises Invalid for the files of an erased or revoked version, unless they come with another dataset.json."""
+    """Raises Withdrawn for the ETags of an erased or revoked version, unless they come with another dataset.json."""
     listing = objects.identity(marker)["listing"]
     for drop in _with_same_files(connection, objects):
         if drop.erased is None and drop.revoked is None:  # they were registered again since
             return
         if marker == objects.document and drop.listing != listing:
             continue
-        fate = "revoked" if drop.erased is None else "erased"
-        advice = f"upload them to a folder with a new {MARKER}"
-        raise Invalid(f"these files were {fate}: delete them, or {advice} to register them again")
+        raise refusal_of_files(is_erased=drop.erased is not None)
+
+
+def refusal_of_files(*, is_erased: bool) -> Withdrawn:
+    fate = "erased" if is_erased else "revoked"
+    advice = f"upload them to a folder with a new {MARKER}"
+    return Withdrawn(f"these files were {fate}: delete them, or {advice} to register them again")
 
 
 def limit_of(
     connection: sa.Connection, organisation: str, name: str, wanted: Visibility, objects: Objects
 ) -> Limit | None:
-    """The limit that earlier versions set for a drop; None if it can have the wanted visibility.
-
-    Versions with the same files count on their own too, so that a return to withdrawn files is limited.
-    """
-    versions = _versions(connection, organisation, name)
-    limit = _limit_among(versions, wanted)
+    """The limit that earlier versions set for a drop; None if it can have the wanted visibility. Raises Withdrawn."""
     same = {drop.asset for drop in _with_same_files(connection, objects)}
-    with_same_files = [version for version in versions if version.id in same]
-    return _limit_among(with_same_files, limit.visibility if limit else wanted) or limit
+    return _limit(_versions(connection, organisation, name), same, wanted)
 
 
 def restrict(connection: sa.Connection, asset: str, limit: Limit, now: float) -> None:
@@ -62,12 +64,11 @@ def restrict(connection: sa.Connection, asset: str, limit: Limit, now: float) ->
     connection.execute(stages.insert().values(asset=asset, stage=RESTRICTED, at=now, detail=notice))
 
 
-def follow_withdrawals(connection: sa.Connection, asset: Asset, now: float) -> None:
-    """Restrict a version whose ingest ends, if an earlier one was withdrawn while it ran."""
-    if asset.name is None:
-        return
+def follow_withdrawals(connection: sa.Connection, asset: Asset, same: Container[str], now: float) -> None:
+    """Restrict a version whose ingest ends. `same` are the ids of the versions with its files. Raises Withdrawn."""
+    assert asset.name is not None
     earlier = [version for version in _versions(connection, asset.organisation, asset.name) if version.id != asset.id]
-    if limit := _limit_among(earlier, asset.visibility):
+    if limit := _limit(earlier, same, asset.visibility):
         restrict(connection, asset.id, limit, now)
 
 
@@ -77,6 +78,19 @@ def _versions(connection: sa.Connection, organisation: str, name: str) -> Sequen
     columns = assets.c["id", "name", "version", "visibility", "erased"]
     query: sa.Select[Any] = sa.select(*columns, _WAS_SET.label("was_set")).where(*named)
     return connection.execute(query.order_by(assets.c.version.desc())).all()
+
+
+def _limit(versions: Sequence[sa.Row[Any]], same: Container[str], wanted: Visibility) -> Limit | None:
+    """Versions with the same files count on their own too, so that a return to withdrawn files is limited."""
+    limit = _limit_among(versions, wanted)
+    with_same_files = [version for version in versions if version.id in same]
+    limit = _limit_among(with_same_files, limit.visibility if limit else wanted) or limit
+    if limit is not None and limit.visibility == Visibility.PRIVATE:
+        raise Withdrawn(
+            f"{limit.reason}, and datasets from the inbox can't be private:"
+            " change that with polyshare visibility, or use another name"
+        )
+    return limit
 
 
 def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit | None:
@@ -96,7 +110,7 @@ def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit |
 
 
 def _with_same_files(connection: sa.Connection, objects: Objects) -> list[sa.Row[Any]]:
-    """The registered drops of a source that had its present files, with any marker; the newest first."""
+    """The registered drops of a source that had its present ETags, with any marker; the newest first."""
     query = sa.select(inbox_drops, assets.c.erased, assets.c.revoked).join(assets, assets.c.id == inbox_drops.c.asset)
     registered = query.where(inbox_drops.c.prefix == objects.source, assets.c.record.is_not(None))
     drops = connection.execute(registered.order_by(assets.c.created.desc()))

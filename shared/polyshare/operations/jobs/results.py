@@ -16,7 +16,7 @@ from polyshare import events
 from polyshare.api import CompleteJob, File, KeepCheckpoints
 from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset, JobResult, fail_asset, get_asset, move_asset
-from polyshare.catalogue.jobs import STARTED, JobRow, JobState, get_job, move_job
+from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import files, jobs, stages, writes
 from polyshare.context import Ports
@@ -34,9 +34,11 @@ from polyshare.operations.documents import files_document
 from polyshare.operations.evaluations.admission import replace_after_evaluation
 from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.inbox import fingerprints
+from polyshare.operations.inbox.acceptance import Repetition, accept_version, delete_if_merged, merge_repetition
 from polyshare.operations.inbox.earlier import inbox_caller
 from polyshare.operations.inbox.history import is_replaced
-from polyshare.operations.inbox.withdrawals import follow_withdrawals
+from polyshare.operations.inbox.refusals import log_refusal, mark_refused
+from polyshare.operations.inbox.withdrawals import Withdrawn
 from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.requests import authenticate, authorised, upload_of, uploads_of
 from polyshare.operations.jobs.stopping import stop_reason
@@ -120,21 +122,22 @@ def fail(ports: Ports, job: str, reason: str) -> None:
 def finish(ports: Ports, job: str) -> None:
     """Journal an accepted result and queue it for the ledger. `sweep` repeats this after a crash."""
     with ports.catalogue.reading() as connection:
-        row = get_job(connection, job)
-        asset = get_asset(connection, row.asset)
-        if row.completion is None or row.is_over:
+        row = find_job(connection, job)  # the job of a repeated upload to the inbox is deleted when it ends
+        if row is None or row.completion is None or row.is_over:
             return
+        asset = get_asset(connection, row.asset)
     for upload in uploads_of(row):  # files of lost and failed attempts
         drop(ports, asset.organisation, upload)
     if row.action is Action.INGEST:
         if asset.state == State.REGISTERING:
             acknowledge(ports, asset)
-        with ports.catalogue.transaction() as connection:
-            move_job(connection, job, JobState.FAILED if asset.state == State.FAILED else JobState.DONE)
         if row.inbox is not None:
             ports.store().delete(Bucket.BLOBS, [row.inbox.key])
         if asset.state == State.FAILED:
             ports.store().delete(Bucket.BLOBS, [fingerprints.key_of(asset.organisation, asset.id)])
+        with ports.catalogue.transaction() as connection:
+            move_job(connection, job, JobState.FAILED if asset.state == State.FAILED else JobState.DONE)
+            delete_if_merged(connection, asset)
         return
     with ports.catalogue.transaction() as connection:
         lock_job(connection, job)
@@ -222,11 +225,8 @@ def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, 
     reason = body.reason.strip() or "the job gave no reason"
     if row.action is Action.INGEST:
         with ports.catalogue.transaction() as connection:
-            if _was_accepted(connection, row, body, digest):
-                return
-            fail_asset(connection, asset.id, reason, ports.clock.now())
-            announce(connection, ports, "failed", [asset.id])
-            connection.execute(jobs.update().where(jobs.c.id == row.id).values(completion=digest))
+            if _record_completion(connection, row, body, digest):
+                _fail_ingest(connection, ports, asset, reason)
         return
     reports = _collected(ports, row, asset, body.report)
     if not reports and row.action is Action.TRAIN:  # its program did not run again after a lost attempt
@@ -236,11 +236,11 @@ def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, 
 
 def _accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
     def accept(connection: sa.Connection) -> None:
-        _was_accepted(connection, row, body, digest)  # only for the errors it raises
+        assert row.inbox is not None
+        _record_completion(connection, row, body, digest)
         if is_replaced(connection, asset.id):
             raise _Replaced
-        follow_withdrawals(connection, asset, ports.clock.now())
-        connection.execute(jobs.update().where(jobs.c.id == row.id).values(completion=digest))
+        accept_version(connection, ports, asset.id, row.inbox)
 
     manifest = manifest_of(body.files)
     reused = _reusable_blobs(ports, asset, manifest)
@@ -254,6 +254,29 @@ def _accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, d
     except _Replaced:  # as the newest version, it would hide the later one
         reason = "a later upload of this folder was registered first"
         _accept_failure(ports, row, asset, msgspec.structs.replace(body, reason=reason), digest)
+    except Repetition as repetition:
+        with ports.catalogue.transaction() as connection:
+            if _record_completion(connection, row, body, digest):
+                merge_repetition(connection, ports, asset, repetition.version)
+    except Withdrawn as error:
+        with ports.catalogue.transaction() as connection:
+            if _record_completion(connection, row, body, digest):
+                mark_refused(connection, asset.id, ports.clock.now())
+                _fail_ingest(connection, ports, asset, error.message)
+        log_refusal(ports, f"{asset.organisation}/{asset.name}", error)
+
+
+def _record_completion(connection: sa.Connection, row: JobRow, body: CompleteJob, digest: bytes) -> bool:
+    """Returns False if a concurrent request has recorded it. Raises as `_was_accepted`."""
+    if _was_accepted(connection, row, body, digest):
+        return False
+    connection.execute(jobs.update().where(jobs.c.id == row.id).values(completion=digest))
+    return True
+
+
+def _fail_ingest(connection: sa.Connection, ports: Ports, dataset: Asset, reason: str) -> None:
+    fail_asset(connection, dataset.id, reason, ports.clock.now())
+    announce(connection, ports, "failed", [dataset.id])
 
 
 def _reusable_blobs(ports: Ports, dataset: Asset, manifest: Manifest) -> dict[str, str]:

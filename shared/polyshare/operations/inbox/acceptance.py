@@ -1,0 +1,93 @@
+"""Decides by their content whether ingested files become a version.
+
+Equal ETags settle this before the ingest. But equal bytes get other ETags from multipart uploads and from encryption,
+so the same rules apply again once the job has hashed the files. Until then, nobody can read the job's copies.
+"""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset, get_asset, move_asset
+from polyshare.catalogue.jobs import IngestFiles
+from polyshare.catalogue.tables import assets, inbox_drops, jobs, stages
+from polyshare.context import Ports
+from polyshare.domain.assets import State
+from polyshare.operations.inbox import receipts
+from polyshare.operations.inbox.earlier import is_still_usable
+from polyshare.operations.inbox.fingerprints import Fingerprints
+from polyshare.operations.inbox.known import is_superseded
+from polyshare.operations.inbox.receipts import Receipt
+from polyshare.operations.inbox.sources import MARKER, MarkerVersion
+from polyshare.operations.inbox.withdrawals import follow_withdrawals, refusal_of_files
+
+
+class Repetition(Exception):
+    """An upload repeats the newest version."""
+
+    def __init__(self, version: str) -> None:
+        self.version = version
+
+
+def accept_version(connection: sa.Connection, ports: Ports, asset: str, files: IngestFiles) -> None:
+    """Call this in the transaction that has frozen the dataset. Raises Repetition or Withdrawn to undo that."""
+    dataset = get_asset(connection, asset)
+    if dataset.name is None:  # a reserved dataset has no versions
+        return
+    drop = connection.execute(sa.select(inbox_drops).where(inbox_drops.c.asset == asset)).one()
+    uploaded = MarkerVersion.parse(drop.etag).uploaded
+    receipt = Receipt.of(dataset, files.marker, files.document_digest)
+    same = receipts.with_same_content(connection, ports, drop.prefix, dataset)
+    if same:
+        newest, its_receipt = same[0]
+        is_equal = _has_same_marker(dataset, receipt, newest, its_receipt)
+        if is_equal and _was_current(connection, ports, newest, dataset, uploaded):
+            raise Repetition(newest.id)
+    _check_not_withdrawn(drop.prefix, receipt, same)
+    follow_withdrawals(connection, dataset, {version.id for version, _ in same}, ports.clock.now())
+    receipts.save(ports, drop.prefix, dataset, receipt)
+
+
+def merge_repetition(connection: sa.Connection, ports: Ports, dataset: Asset, version: str) -> None:
+    """Move a dataset's drop and fingerprints to the version that it repeats. `delete_if_merged` follows."""
+    move_asset(connection, dataset.id, State.FAILED, reason=f"this upload repeats {version}")
+    connection.execute(inbox_drops.update().where(inbox_drops.c.asset == dataset.id).values(asset=version))
+    if get_asset(connection, version).erased is not None:  # its erasure must delete this upload in the inbox too
+        connection.execute(assets.update().where(assets.c.id == version).values(erase_again=ports.clock.now()))
+    elif fingerprints := Fingerprints.load(ports, dataset.organisation, dataset.id):
+        fingerprints.save(ports, dataset.organisation, version)
+
+
+def delete_if_merged(connection: sa.Connection, dataset: Asset) -> None:
+    """Delete the dataset and the job of a repetition. Delete the job's files first."""
+    has_drop = connection.scalar(sa.select(sa.exists().where(inbox_drops.c.asset == dataset.id)))
+    if dataset.state == State.FAILED and not has_drop:
+        connection.execute(stages.delete().where(stages.c.asset == dataset.id))
+        connection.execute(jobs.delete().where(jobs.c.asset == dataset.id))
+        connection.execute(assets.delete().where(assets.c.id == dataset.id))
+
+
+def _has_same_marker(dataset: Asset, receipt: Receipt, version: Asset, its_receipt: Receipt) -> bool:
+    """For a version of an earlier release, only the marker's effects are known."""
+    if its_receipt.marker:
+        return receipt == its_receipt
+    return receipt.metadata == its_receipt.metadata and dataset.visibility == version.visibility
+
+
+def _was_current(connection: sa.Connection, ports: Ports, version: Asset, dataset: Asset, uploaded: float) -> bool:
+    """Whether a version was the newest one, and not withdrawn, when the marker of a dataset was uploaded."""
+    withdrawals = [time for time in (version.revoked, version.erased) if time is not None]
+    if is_superseded(connection, version.id, uploaded, before=dataset.created):
+        return False
+    if withdrawals:
+        return min(withdrawals) >= uploaded
+    return is_still_usable(connection, version.organisation, version.id, ports.clock.now())  # else a new one repairs it
+
+
+def _check_not_withdrawn(source: str, receipt: Receipt, same: list[tuple[Asset, Receipt]]) -> None:
+    for version, its_receipt in same:
+        if version.erased is None and version.revoked is None:  # the files were registered again since
+            return
+        has_new_document = receipt.marker == source + MARKER and not receipt.has_same_document(its_receipt)
+        if not has_new_document:
+            raise refusal_of_files(is_erased=version.erased is not None)
