@@ -22,6 +22,8 @@ from polyshare.errors import Invalid, TooLarge
 _PIECE = 1024 * 1024
 _MAX_ENTRIES = 100_000  # including folders and hidden files
 _MAX_HEADER_BYTES = 64 * 1024  # of one entry: tarfile holds them in memory
+_MAX_GLOBAL_CHARACTERS = 4096  # of all global headers, which tarfile copies to each entry; git writes 47
+_MAX_PATH_BYTES = 16 * 1024 * 1024  # of all selected files together
 _MAX_END_BYTES = 1024 * 1024  # of padding after the last entry
 _MAX_EXPANSION = 200  # weights shrink by less than 2, and text by about 10
 _SMALL_BYTES = 64 * 1024 * 1024  # can expand by any factor
@@ -46,21 +48,17 @@ def files_in(
     Read each content before the next file, and read all files: only the end shows that the archive is intact.
     """
     stream = _Decompressed(name, pieces)
-    paths: set[str] = set()
+    paths = _Paths(name, limits)
     with _reading(name), tarfile.open(fileobj=cast(IO[bytes], stream), mode="r|", bufsize=tarfile.BLOCKSIZE) as archive:
         for member in _members(name, archive, stream, limits):
             path = unicodedata.normalize("NFC", member.name).removeprefix("./")
             if member.isdir() or not takes(path):
                 continue
             _check_file(name, member, check_path(path))
-            if path in paths:
-                raise Invalid(f"{name} contains {path!r} twice: make the archive again")
             paths.add(path)
-            if len(paths) > limits.files:
-                raise TooLarge(f"{name} has more than {limits.files:,} files: {_ADVICE}")
             yield path, _content(name, archive, member)
         stream.check_end()
-    if not paths:
+    if not paths.files:
         raise Invalid(f"{name} has no files, or only hidden ones")
 
 
@@ -83,7 +81,10 @@ def unpacked(file: Path, takes: Callable[[str], bool]) -> Iterator[Path]:
 
 
 def _members(name: str, archive: tarfile.TarFile, stream: _Decompressed, limits: Limits) -> Iterator[tarfile.TarInfo]:
-    for count, member in enumerate(archive, 1):
+    for count, member in enumerate(iter(archive.next, None), 1):
+        archive.members.clear()  # type: ignore[attr-defined]  # from Python 3.13 on, stream=True does this
+        if sum(len(key) + len(value) for key, value in archive.pax_headers.items()) > _MAX_GLOBAL_CHARACTERS:
+            raise TooLarge(f"{name} has global headers of more than {_MAX_GLOBAL_CHARACTERS:,} characters: {_ADVICE}")
         if count > _MAX_ENTRIES:
             raise TooLarge(f"{name} has more than {_MAX_ENTRIES:,} entries: {_ADVICE}")
         if member.size < 0:
@@ -93,7 +94,6 @@ def _members(name: str, archive: tarfile.TarFile, stream: _Decompressed, limits:
             raise TooLarge(f"{name} unpacks to more than {show_bytes(limits.size)}: {_ADVICE}")
         stream.allowed = archive.offset + _MAX_HEADER_BYTES  # the offset is that of the next header
         yield member
-        member.pax_headers = {}  # tarfile keeps all members
 
 
 def _check_file(name: str, member: tarfile.TarInfo, path: str) -> None:
@@ -116,6 +116,34 @@ def _reading(name: str) -> Iterator[None]:
         yield
     except (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError) as error:
         raise Invalid(f"{name} is not an intact .tar.gz archive: {error}") from error
+
+
+class _Paths:
+    """The paths of the selected files. Nothing else is kept from one entry to the next."""
+
+    def __init__(self, name: str, limits: Limits) -> None:
+        self._name = name
+        self._limits = limits
+        self._size = 0
+        self._folders: set[int] = set()  # hashes, because one path can imply 500 folders
+        self.files: set[bytes] = set()
+
+    def add(self, path: str) -> None:
+        """Raises Invalid for a repeated path, and TooLarge past a limit."""
+        encoded = path.encode()
+        if encoded in self.files:
+            raise Invalid(f"{self._name} contains {path!r} twice: make the archive again")
+        self.files.add(encoded)
+        self._size += len(encoded)
+        folder = path
+        while folder := folder.rpartition("/")[0]:
+            self._folders.add(hash(folder))
+        if len(self.files) > self._limits.files:
+            raise TooLarge(f"{self._name} has more than {self._limits.files:,} files: {_ADVICE}")
+        if len(self._folders) > _MAX_ENTRIES:
+            raise TooLarge(f"{self._name} has more than {_MAX_ENTRIES:,} folders: {_ADVICE}")
+        if self._size > _MAX_PATH_BYTES:
+            raise TooLarge(f"{self._name} has paths of more than {show_bytes(_MAX_PATH_BYTES)} in total: {_ADVICE}")
 
 
 class _Compressed(io.RawIOBase):
@@ -148,6 +176,8 @@ class _Decompressed:
 
     def read(self, size: int) -> bytes:
         self._last = self._file.read(size)
+        if not self._last:  # some versions of tarfile would continue to skip a missing content
+            raise tarfile.ReadError("it has no proper end")
         self._position += len(self._last)
         if self._position > self.allowed:
             raise TooLarge(f"{self._name} has a header of more than {show_bytes(_MAX_HEADER_BYTES)}")
@@ -158,5 +188,5 @@ class _Decompressed:
     def check_end(self) -> None:
         """tarfile stops silently at a damaged header, and gzip checks its CRC only at the end."""
         rest = self._last + self._file.read(_MAX_END_BYTES)
-        if not rest or any(rest) or self._file.read(1):
+        if any(rest) or self._file.read(1):
             raise tarfile.ReadError("it has a damaged header, or no proper end")

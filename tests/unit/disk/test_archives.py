@@ -10,6 +10,7 @@ from polyshare.disk import archives
 from polyshare.domain.selection import Selection
 from polyshare.errors import Invalid, TooLarge
 from tests.support.archives import entry, tar_gz
+from tests.support.memory import last_line_under_cap
 
 LIMITS = archives.Limits(files=3, size=2**30)
 END = bytes(1024)
@@ -59,3 +60,54 @@ REFUSED = {
 def test_a_refusal_names_the_cause(cause):
     with pytest.raises((Invalid, TooLarge), match=cause):
         read(REFUSED[cause]())
+
+
+def test_a_git_archive_with_attributes_of_macos_is_unpacked():
+    commit = tarfile.TarInfo.create_pax_global_header({"comment": "0" * 40})
+    file = entry("a", b"1", pax_headers={"SCHILY.xattr.com.apple.ResourceFork": "x" * 30_000})
+    objects = b"".join(entry(f".git/objects/{number:02x}/{'0' * 38}") for number in range(256))
+    assert read(gzip.compress(commit + objects + entry("._a") + file + END)) == {"a": b"1"}
+
+
+LONG = "a" * 60_000
+NOISE = entry(".noise", random.Random(0).randbytes(512))  # keeps the expansion within its limit
+UNPACKED = "1 files"
+
+
+def repeated(member, count=1000):
+    return gzip.compress(member + NOISE) * count
+
+
+def numbered(member_of, count):
+    return gzip.compress(b"".join(map(member_of, range(count))), compresslevel=1)
+
+
+HEAVY = {
+    "hidden names": (lambda: repeated(entry("." + LONG)), UNPACKED),
+    "folders": (lambda: repeated(entry(LONG, type=tarfile.DIRTYPE)), UNPACKED),
+    "link names": (lambda: repeated(entry(".a", type=tarfile.SYMTYPE, linkname=LONG)), UNPACKED),
+    "sparse maps": (lambda: repeated(entry(".a", pax_headers={"GNU.sparse.map": "1," * 29_999 + "1"}), 80), UNPACKED),
+    "global headers": (
+        lambda: numbered(lambda n: tarfile.TarInfo.create_pax_global_header({f"k{n}": LONG}) + entry(".a"), 1000),
+        "global headers of more than 4,096 characters",
+    ),
+    "deep paths": (lambda: numbered(lambda n: entry(str(n) + "/a" * 500), 210), "more than 100,000 folders"),
+    "missing content": (lambda: gzip.compress(entry(".a", size=2**39)), "no proper end"),
+}
+
+
+@pytest.mark.parametrize("kind", HEAVY)
+def test_unpacking_stays_under_a_cap_on_memory(kind, tmp_path):
+    make, outcome = HEAVY[kind]
+    (tmp_path / "a").write_bytes(make() + tar_gz({"weights": b"1"}))
+    imports = "from polyshare.disk.archives import *; from polyshare.domain.selection import Selection"
+    files = f"files_in('a', open('{tmp_path}/a', 'rb'), Limits(100_000, 2**40), Selection().takes)"
+    assert outcome in last_line_under_cap(imports, f"print(sum(1 for _ in {files}), 'files')")
+
+
+def test_long_paths_are_limited_in_total():
+    paths = archives._Paths("a", archives.Limits(files=100_000, size=0))  # a whole archive would take ten seconds
+    for number in range(16_384):
+        paths.add(f"{number:01024}")
+    with pytest.raises(TooLarge, match="paths of more than 16"):
+        paths.add("a")

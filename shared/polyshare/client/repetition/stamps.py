@@ -14,6 +14,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
+from polyshare.data.files import zips
+
 _CLOCK = rb"[T @_/-]\d\d[-:_]?\d\d(?:[-:_]?\d\d(?:[.,]\d{3,9})?)?"
 _TIMES = (
     rb"20\d\d[-_/]?[01]\d[-_/]?[0-3]\d(?:" + _CLOCK + rb"|\d{6})?",
@@ -67,6 +69,8 @@ class Stamps:
     def _are_like_archives(self, registered: IO[bytes], repeated: IO[bytes]) -> bool:
         ids: _Ids = set()
         try:
+            zips.check_directory(registered)
+            zips.check_directory(repeated)
             with zipfile.ZipFile(registered) as theirs, zipfile.ZipFile(repeated) as ours:
                 if theirs.infolist()[0].header_offset:  # another reader would take what stands before the archive
                     return False
@@ -77,6 +81,8 @@ class Stamps:
                         continue
                     if their.file_size > max(our.file_size, _MAX_BYTES):
                         return False
+                    zips.check_member(theirs, their)
+                    zips.check_member(ours, our)
                     with theirs.open(their) as first, ours.open(our) as second:
                         if not self._are_like_streams(first, second, our.file_size, ids):
                             return False

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import re
-import zipfile
 from dataclasses import replace
 from typing import Any
 from urllib.parse import unquote
@@ -14,7 +13,7 @@ import pyarrow as pa
 
 from polyshare.data.files import arff, charsets, delimited, records
 from polyshare.data.files.header import Expected
-from polyshare.data.files.sources import BEGINNING, Bytes, Source, check_unpacked, naming
+from polyshare.data.files.sources import BEGINNING, MAX_UNPACKED, Bytes, Source, check_container, naming
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import Table
@@ -83,15 +82,15 @@ def text_format(source: Source, text: Any) -> str:
 
 def arrays(source: Source) -> dict[str, np.ndarray]:
     """The arrays of an .npz file by name; that of an .npy file is X."""
-    with naming(source.name):
-        is_plain = source.is_on_disk and not source.name.lower().endswith(".gz")
-        file = source.path if is_plain else io.BytesIO(source.read())
+    is_plain = source.is_on_disk and not source.name.lower().endswith(".gz")
+    with naming(source.name), source.open() if is_plain else io.BytesIO(source.read()) as file:
+        if file.read(2) == b"PK":
+            check_container(source.name, file, MAX_UNPACKED)  # sparse arrays have any ratio
+        file.seek(0)
         loaded = np.load(file, allow_pickle=False)
         if isinstance(loaded, np.ndarray):
             return {"X": loaded}
-        with loaded, zipfile.ZipFile(file) as archive:
-            size = sum(one.file_size for one in archive.infolist())
-            check_unpacked(source.name, size, size)  # sparse arrays have any ratio
+        with loaded:
             return dict(loaded)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import itertools
 import warnings
-import zipfile
 from collections.abc import Iterator
 from typing import Any
 
@@ -13,7 +12,7 @@ import openpyxl
 
 from polyshare.data.files import grid, header
 from polyshare.data.files.left_out import LeftOut
-from polyshare.data.files.sources import Bytes, check_unpacked
+from polyshare.data.files.sources import Bytes, check_container
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
 from polyshare.data.table import Row, Table, as_text, columns_of
@@ -27,7 +26,7 @@ def read(
 ) -> Table:
     """See `formats.read`. Formulas count with the values that were saved with them."""
     packed = io.BytesIO(data)
-    check_unpacked(file, sum(one.file_size for one in zipfile.ZipFile(packed).infolist()), len(data))
+    check_container(file, packed, len(data))
     with warnings.catch_warnings(action="ignore"):  # about styles and extensions
         book = openpyxl.load_workbook(packed, read_only=True, data_only=True, keep_links=False)
         sheet, width = _choose(file, book.worksheets, options.sheet, report)

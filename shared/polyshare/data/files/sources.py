@@ -14,11 +14,13 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 from typing import IO, Any, TypeAlias
 
+from polyshare.data.files import zips
 from polyshare.data.report import Refused, Unreadable
 
 MAX_UNPACKED = 16 * 1024**3
 MAX_RATIO, ANY_RATIO = 500, 128 * 1024**2  # above this many bytes, a file unpacks to at most 500 times its size
 BEGINNING = 1024 * 1024  # bytes
+_MAX_CONTAINER_DIRECTORY = 4 * 1024**2  # bytes; a workbook can itself come out of a much smaller archive
 _CLUTTER = (".", "~$", "__MACOSX", "_SUCCESS", "Thumbs.db", "desktop.ini", "polyshare.json", "polyshare.files.gz")
 
 Bytes: TypeAlias = bytes | bytearray | mmap.mmap
@@ -60,7 +62,10 @@ class Source:
     def open(self) -> IO[bytes]:
         """The bytes as they are stored."""
         if self.member:
-            return self.member[0].open(self.member[1])
+            archive, member = self.member
+            if member.compress_type != zipfile.ZIP_DEFLATED:  # reading in pieces is enough to bound Deflate
+                zips.check_member(archive, member)
+            return archive.open(member)
         return self.path.open("rb") if self.content is None else io.BytesIO(self.content)
 
     @contextmanager
@@ -119,6 +124,15 @@ def check_unpacked(name: str, size: int, packed: int) -> None:
         raise Unreadable(f"{name} unpacks to more than {limit}, which is the limit: register the data unpacked")
 
 
+def check_container(name: str, file: IO[bytes], packed: int) -> None:
+    """Check an xlsx or npz file before its library opens it. `packed` is the size that limits its expansion."""
+    zips.check_directory(file, _MAX_CONTAINER_DIRECTORY)
+    with zipfile.ZipFile(file) as archive:
+        check_unpacked(name, sum(member.file_size for member in archive.infolist()), packed)
+        for member in archive.infolist():
+            zips.check_member(archive, member)
+
+
 @contextmanager
 def naming(name: str) -> Iterator[None]:
     """Turn the errors of libraries about a damaged file into Unreadable."""
@@ -148,7 +162,8 @@ def _is_gzip(file: IO[bytes]) -> bool:
 def _members(source: Source) -> list[Source]:
     if not source.name.lower().endswith(".zip"):
         return [source]
-    with naming(source.name):
+    with naming(source.name), source.open() as file:
+        zips.check_directory(file)
         archive = zipfile.ZipFile(source.path if source.content is None else source.open())
     members = {one.filename.replace("\\", "/").removeprefix("./"): one for one in archive.infolist()}
     packed = source.path.stat().st_size if source.content is None else len(source.content)
