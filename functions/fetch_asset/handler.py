@@ -6,7 +6,7 @@ from polyshare.domain.assets import Kind, check_name
 from polyshare.errors import Conflict
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.content import open_content, read
-from polyshare.operations.reading.fetch_asset import document, sign
+from polyshare.operations.reading.fetch_asset import document, sign, work_files
 from polyshare.web.files.downloads import ArchiveQuery, FileQuery, file, proven
 from polyshare.web.function import ApiFunction
 from polyshare.web.route import Answer, Call, Content, Route
@@ -15,6 +15,11 @@ from polyshare.web.route import Answer, Call, Content, Route
 def get(call: Call) -> Answer:
     """The asset's document: manifest, salts, record, result, lineage."""
     return Answer(200, document(call.ports, call.caller, call.path["ref"]))
+
+
+def work(call: Call) -> Answer:
+    """The files that a training left in its working folder. Only for readers of the model and of all its inputs."""
+    return Answer(200, api.WorkFiles(work_files(call.ports, call.caller, call.path["ref"])))
 
 
 def urls(call: Call[api.AskDownloadUrls]) -> Answer:
@@ -47,6 +52,7 @@ function = ApiFunction(
     "fetch_asset",
     [
         Route("GET", "/{ref}", get, {200: api.AssetDocument}, auth="anyone"),
+        Route("GET", "/{ref}/work", work, {200: api.WorkFiles}, auth="anyone"),
         Route("POST", "/{ref}/urls", urls, {200: api.DownloadUrls}, body=api.AskDownloadUrls, auth="anyone"),
         Route("GET", "/{ref}/files/{path:path}", file, {200: Content, 206: Content}, auth="anyone", query=FileQuery),
         Route("GET", "/{ref}/archive.tar", archive, {200: Content}, auth="anyone", query=ArchiveQuery),

@@ -9,6 +9,8 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from polyshare.api.common import Hex32, Request, SignedUrl
 from polyshare.api.register import File
 
+WORK_UPLOAD_PREFIX = "/work/"  # see `CompleteJob.work`; no path of a manifest starts with a slash
+
 
 class StartJob(Request):
     attempt: int
@@ -72,7 +74,11 @@ class CompleteJob(Request):
     report: list[File] = []
     """Files that are not part of the result: logs, what a training saved, certificate of a failed translation."""
     work: list[File] = []
-    """The rest of a training's working folder. Only readers of the model and of all its inputs can read these files."""
+    """The rest of a training's working folder. Only readers of the model and of all its inputs can read these files.
+
+    Request their upload URLs with `/work/` before each path. Otherwise, a file of several parts conflicts with another
+    output of the same path and size.
+    """
     metadata: dict[str, Any] = {}
     run: dict[str, Any] = {}
 

@@ -17,7 +17,7 @@ from polyshare.errors import Conflict
 class AskDownloadUrls(Request):
     paths: Annotated[list[str], Meta(min_length=1, max_length=500)]
     part: str = "main"
-    """main, source or report."""
+    """main, source, report or work."""
 
 
 class DownloadUrl(Struct):
@@ -39,6 +39,12 @@ class FileDocument(Struct):
     digest: str
     parts_root: str = ""
     """The Merkle root over the digests of the file's parts of 16 MiB, if it has several."""
+
+
+class WorkFiles(Struct):
+    """The files that a training left in its working folder, besides the model. The ledger doesn't cover them."""
+
+    files: list[FileDocument]
 
 
 class FileProof(Struct):

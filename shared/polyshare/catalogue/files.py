@@ -10,6 +10,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import files
 
+WORK = "work"  # the part that has fewer readers than its asset: see `operations.rule.reads_inputs`
 FileRow = dict[str, Any]  # the columns part, path, size, digest, parts_root and key
 
 

@@ -163,7 +163,7 @@ files = sa.Table(
     "files",
     metadata,
     sa.Column("asset", Id, primary_key=True),
-    sa.Column("part", _word(8), primary_key=True),  # content | source | result | report
+    sa.Column("part", _word(8), primary_key=True),  # content | source | result | report | work
     sa.Column("position", sa.Integer, primary_key=True),
     sa.Column("path", sa.Text, nullable=False),
     sa.Column("size", sa.BigInteger, nullable=False),

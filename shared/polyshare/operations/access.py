@@ -19,7 +19,7 @@ from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Refe
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
-from polyshare.operations.rule import READABLE, caller_values, is_valid, models_of, standing
+from polyshare.operations.rule import READABLE, caller_values, is_valid, models, models_of, reads_inputs, standing
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
 
@@ -57,6 +57,7 @@ _MOVE = (
 _BY_ALIAS = sa.select(assets).join(_MOVE, _MOVE.c.asset == assets.c.id).where(~_MOVE.c.removed)
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
 _READABLE_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), READABLE)
+_READS_INPUTS = sa.select(models.c.id).where(models.c.id == sa.bindparam("model"), reads_inputs(models.c.id))
 _FIRST_PARTNER = sa.select(sa.func.min(grants.c.organisation)).where(
     in_list(grants.c.asset, "shared"), in_list(grants.c.organisation, "partners"), is_valid(grants)
 )
@@ -110,6 +111,15 @@ def check_content(asset: Asset, reference: str, *, allow_revoked: bool) -> None:
         raise Conflict(f"{reference} is revoked ({asset.revocation_reason}): use another version")
     if asset.state in UNACKNOWLEDGED or asset.record is None:
         raise Conflict(f"{reference} is {asset.state}: it can be used when it is registered")
+
+
+def check_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> None:
+    """Raises Forbidden unless a reader of this model may read its work files, whether it has any or not."""
+    if connection.scalar(_READS_INPUTS, {"model": model.id, **caller_values(caller, now)}) is None:
+        raise Forbidden(
+            f"only readers of {model.reference} and of all its inputs can read its work files:"
+            " you can't read one of its inputs, or it was erased"
+        )
 
 
 def find_to_govern(

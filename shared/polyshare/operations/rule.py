@@ -106,6 +106,16 @@ READABLE = _readable()  # the caller has read access to the asset; for evaluatio
 GOVERNABLE = _governable()  # the caller is an admin of the asset's organisation, or registered it or its model
 
 
+def reads_inputs(model: sa.ColumnClause[str]) -> sa.ColumnElement[bool]:
+    """An SQL condition: the caller can read all inputs of the model whose id is in a column, and none is erased.
+
+    A model's work files can contain copies of its inputs, so their readers must meet this condition too.
+    """
+    inputs = parents.alias("inputs")
+    is_hidden = ~meets(inputs.c.parent, READABLE, NOT_ERASED)
+    return ~sa.exists().where(inputs.c.asset == model, is_hidden).correlate(model.table)
+
+
 def ways_to_read(organisations: Sequence[sa.BindParameter[str]]) -> list[sa.ColumnElement[bool]]:
     """Conditions that an index can answer in order of time, for a caller with these organisations.
 

@@ -29,10 +29,11 @@ if TYPE_CHECKING:
 )
 @click.option(
     "--part",
-    type=click.Choice(["main", "source", "report"]),
+    type=click.Choice(["main", "source", "report", "work"]),
     default="main",
     show_default=True,
-    help="Which files. The report has the log, and what a training saved.",
+    help="Which files. The report has the log, and what a training saved. The work files are the rest of its"
+    " working folder, and need read access to all its inputs.",
 )
 @click.option("--force", is_flag=True, help="Overwrite local files that differ from the asset's, and list them.")
 @click.option("--onnx", is_flag=True, help="Fetch a model's ONNX translation instead of its own files.")

@@ -15,7 +15,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import IO
 
-from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls
+from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls, WorkFiles
 from polyshare.client.endpoint import Endpoint, segment
 from polyshare.client.files.cache import Cache
 from polyshare.disk.hashing import OnBytes, read_small
@@ -41,6 +41,9 @@ def open_listing(
     endpoint: Endpoint, document: AssetDocument, part: str = "main", cache: Cache | None = None
 ) -> FileList:
     """The files of an asset, checked against its document. A long list is downloaded first. Raises Mismatch."""
+    if part == "work":  # no document lists these files
+        work = endpoint.call("GET", "fetch_asset", segment(document.id) + "/work", WorkFiles)
+        return FileList.of(manifest_of(work.files))
     manifest = manifest_of(files_of(document, part))
     listed = next((entry for entry in manifest.entries if entry.path == LIST), None)
     if listed is None:

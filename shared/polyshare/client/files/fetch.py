@@ -28,7 +28,7 @@ from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
 from polyshare.ports import TrustRoot
-from polyshare.verify.document import DOCUMENT, PARTIAL, content_of, files_of, only
+from polyshare.verify.document import DOCUMENT, PARTIAL, content_of, only
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,9 +68,9 @@ def fetch(
     """
     if document.erased:
         raise Erased(f"the files of {document.id} were erased; for its record, run polyshare show {document.id}")
-    if not files_of(document, part):
-        raise Conflict(_nothing(document, part))
     listing = open_listing(endpoint, document, part, cache)
+    if next(iter(listing), None) is None:
+        raise Conflict(_nothing(document, part))
     chosen = choose(listing, paths) if paths else None
     job = _Fetch(endpoint, document, listing, folder, part, force, progress, cache, trust_root, renew_proof)
     if fetched := job.without_writing(chosen):

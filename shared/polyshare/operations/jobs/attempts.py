@@ -9,6 +9,7 @@ from hashlib import sha256
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.statements import in_list
@@ -142,7 +143,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
     limits = fit(chosen, estimates, maxima)
     useful = min(estimates["cpus"], maxima.get("cpus", estimates["cpus"])) if row.action is Action.TRAIN else 1
     linked = sa.select(parents.c.parent).where(parents.c.asset == asset.id)
-    read = sa.or_(files.c.asset == asset.id, files.c.asset.in_(linked)) & (files.c.part != "report")
+    read = sa.or_(files.c.asset == asset.id, files.c.asset.in_(linked)) & files.c.part.not_in(("report", WORK))
     inputs = int(connection.scalar(sa.select(sa.func.sum(files.c.size)).where(read)) or 0)
     sealed = sa.select(assets.c.metadata).where(assets.c.id.in_(linked), assets.c.metadata.is_not(None))
     count = sum(int(Metadata.from_json(one).values().get("files") or 0) for one in connection.scalars(sealed))

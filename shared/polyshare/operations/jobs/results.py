@@ -14,8 +14,10 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.api import CompleteJob, File, KeepCheckpoints
+from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
 from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset, JobResult, fail_asset, get_asset, move_asset
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import files, jobs, stages, writes
@@ -64,17 +66,19 @@ class _Ending:
 
     results: list[Stored]
     reports: list[Stored]
+    work: list[Stored]
     reason: str | None = None
 
     def stopped(self, reason: str) -> _Ending:
         """The ending of a cancelled training. If it finished before it noticed, its model is only a saved one."""
         saved = [replace(item, entry=replace(item.entry, path=SAVED_MODEL + item.entry.path)) for item in self.results]
-        return _Ending([], sorted([*self.reports, *saved], key=lambda item: item.entry.path.encode()), reason)
+        reports = sorted([*self.reports, *saved], key=lambda item: item.entry.path.encode())
+        return _Ending([], reports, self.work, reason)
 
 
 def complete(ports: Ports, job: str, token: str, body: CompleteJob) -> None:
     """Accept a job's result. Raises Conflict for missing outputs, Forbidden if a different result was accepted."""
-    digest = sha256(msgspec.json.encode(body)).digest()
+    digest = _digest_of(body)
     with ports.catalogue.reading() as connection:
         row = authenticate(connection, ports, job, token)
         if row.completion is not None:
@@ -115,7 +119,7 @@ def fail(ports: Ports, job: str, reason: str) -> None:
         asset = get_asset(connection, row.asset)
     if row.completion is None and not row.is_over:
         body = CompleteJob(attempt=row.attempt, outcome="failed", reason=reason)
-        _accept_failure(ports, row, asset, body, sha256(msgspec.json.encode(body)).digest())
+        _accept_failure(ports, row, asset, body, _digest_of(body))
     finish(ports, job)
 
 
@@ -191,6 +195,14 @@ def ledger_result(asset: Asset) -> Result:
     )
 
 
+def _digest_of(body: CompleteJob) -> bytes:
+    """Without work files, it equals the digest of earlier releases, so a job can repeat its call after an upgrade."""
+    fields = msgspec.structs.asdict(body)
+    if not body.work:
+        del fields["work"]
+    return sha256(msgspec.json.encode(fields)).digest()
+
+
 def _result_of(asset: Asset) -> JobResult:
     assert asset.result is not None
     return asset.result
@@ -199,7 +211,8 @@ def _result_of(asset: Asset) -> JobResult:
 def _accepted_result(connection: sa.Connection, asset: Asset, now: float) -> JobEnded:
     """The change that `_accept` has applied."""
     result = _result_of(asset)
-    mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(("result", "report")))
+    mine = sa.select(files).where(files.c.asset == asset.id).order_by(files.c.part, files.c.position)
+    rows = files_document(connection.execute(mine).mappings())
     return JobEnded(
         at=now,
         outcome=result.outcome,
@@ -209,7 +222,8 @@ def _accepted_result(connection: sa.Connection, asset: Asset, now: float) -> Job
         metadata=result.metadata,
         run=result.run,
         provenance=result.provenance.hex(),
-        files=files_document(connection.execute(mine.order_by(files.c.part, files.c.position)).mappings()),
+        files=[row for row in rows if row["part"] in ("result", "report")],
+        work=[row for row in rows if row["part"] == WORK],
     )
 
 
@@ -218,7 +232,7 @@ def _accept_result(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, d
         raise Invalid("a completed job has at least one output file")
     _check_inputs(asset, body.run)
     results, reports = (_collected(ports, row, asset, listed) for listed in (body.files, body.report))
-    _accept(ports, row, asset, body, digest, _Ending(results, reports))
+    _accept(ports, row, asset, body, digest, _Ending(results, reports, _collected_work(ports, row, asset, body)))
 
 
 def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
@@ -231,7 +245,7 @@ def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, 
     reports = _collected(ports, row, asset, body.report)
     if not reports and row.action is Action.TRAIN:  # its program did not run again after a lost attempt
         reports = checkpoints.newest(ports, asset.organisation, uploads_of(row))
-    _accept(ports, row, asset, body, digest, _Ending([], reports, reason))
+    _accept(ports, row, asset, body, digest, _Ending([], reports, _collected_work(ports, row, asset, body), reason))
 
 
 def _accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
@@ -337,12 +351,22 @@ def _accept(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: 
             run=body.run,
             provenance=provenance.hex(),
             files=[item.row("result") for item in ending.results] + [item.row("report") for item in ending.reports],
+            work=[item.row(WORK) for item in ending.work],
         )
         change.apply(connection, asset)
 
 
 def _collected(ports: Ports, row: JobRow, asset: Asset, listed: list[File]) -> list[Stored]:
     return collect(ports, asset.organisation, upload_of(row), manifest_of(listed), {}) if listed else []
+
+
+def _collected_work(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob) -> list[Stored]:
+    if not body.work:
+        return []
+    if row.action is not Action.TRAIN:
+        raise Invalid("only trainings have work files")
+    manifest = manifest_of(body.work)
+    return collect(ports, asset.organisation, upload_of(row), manifest, {}, path_prefix=WORK_UPLOAD_PREFIX)
 
 
 def _check_inputs(asset: Asset, run: Mapping[str, Any]) -> None:

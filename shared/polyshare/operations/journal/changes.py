@@ -144,7 +144,7 @@ class Attested(Change, frozen=True, kw_only=True, tag="attest"):
             connection.execute(attestations.insert().values(asset=asset.id, statement=self.attestation))
 
 
-class JobEnded(Change, frozen=True, kw_only=True, tag="result"):
+class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="result"):
     """The result of the asset's job. The asset's state changes only after this is in the journal."""
 
     outcome: int
@@ -155,6 +155,7 @@ class JobEnded(Change, frozen=True, kw_only=True, tag="result"):
     run: dict[str, Any]
     provenance: str
     files: list[FileRow]
+    work: list[FileRow] = []  # not in `files`, so that a rebuild by release 0.6.0 leaves them out
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         _update(
@@ -169,7 +170,7 @@ class JobEnded(Change, frozen=True, kw_only=True, tag="result"):
             provenance=bytes.fromhex(self.provenance),
         )
         search.index(connection, asset.id, own_fields(self.metadata))
-        insert_files(connection, asset.id, self.files)
+        insert_files(connection, asset.id, [*self.files, *self.work])
 
 
 class Repaired(Change, frozen=True, kw_only=True, tag="repair"):

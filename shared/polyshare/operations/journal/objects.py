@@ -107,7 +107,7 @@ def live_files(registration: Mapping[str, Any], changes: Sequence[Change]) -> li
     results = [change for change in changes if isinstance(change, JobEnded)]
     found = list(registration["files"])
     if results:
-        found += results[-1].files
+        found += results[-1].files + results[-1].work
     for repair in (change for change in changes if isinstance(change, Repaired)):
         found = [{**file, "key": repair.intact} if file["key"] == repair.damaged else file for file in found]
     return found

@@ -17,7 +17,7 @@ from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, NotFound
 from polyshare.operations.access import find_content, note_reader
-from polyshare.operations.reading.fetch_asset import PARTS, locate
+from polyshare.operations.reading.fetch_asset import PARTS, find_part, is_audited, locate
 from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket
 
@@ -47,20 +47,19 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
 def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) -> tuple[str, ListedFile]:
     """Like `open_content`, for one file: the key of its blob, and its place there."""
     row, key, file = locate(ports, caller, asset, path, part, allow_revoked=False)
-    if row.visibility != Visibility.PUBLIC:
+    if is_audited(row, part):
         with ports.catalogue.transaction() as connection:
             note_reader(connection, caller, row, ports.clock.now(), files=1, part=part)
     return key, file
 
 
 def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[tuple[ListedFile, str], None, None]:
-    """The files of a part by path, also those in packs, each with the key of its blob. Raises as `find_content`.
+    """The files of a part by path, also those in packs, each with the key of its blob. Raises as `find_part`.
 
     The asset can be revoked. If its files are shown, use `note_read` too.
     """
     with ports.catalogue.reading() as connection:
-        row = find_content(connection, caller, asset, ports.clock.now(), allow_revoked=True)
-        mine = sa.select(files).where(files.c.asset == row.id, files.c.part.in_(PARTS[part]))
+        _, mine = find_part(connection, caller, asset, part, ports.clock.now(), allow_revoked=True)
         blobs = {one.path: one for one in connection.execute(mine.order_by(files.c.position))}
     if LIST not in blobs:
         for one in blobs.values():

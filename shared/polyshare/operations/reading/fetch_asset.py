@@ -22,6 +22,7 @@ from polyshare.api import (
 )
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.attestations import attestations_of
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.moves import Move, newest_move
 from polyshare.catalogue.tables import files
 from polyshare.context import Ports
@@ -31,7 +32,7 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.access import find_content, note_reader
+from polyshare.operations.access import check_work_reader, find_content, note_reader
 from polyshare.operations.reading.lineage import ancestry
 from polyshare.operations.uploads.blobs import opened_list, part_digests
 from polyshare.ports import Bucket
@@ -39,8 +40,8 @@ from polyshare.ports import Bucket
 SCHEMA = "polyshare/asset/1"
 _HOUR, _MOST_READERS = 3600.0, 10_000
 _readers: dict[tuple[str, str], float] = {}  # when a caller's reads of an asset were last written to the audit log
-PARTS = {"main": ("content", "result"), "source": ("source",), "report": ("report",)}
-_FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset")).order_by(files.c.position)
+PARTS = {"main": ("content", "result"), "source": ("source",), "report": ("report",), "work": (WORK,)}
+_FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset"), files.c.part != WORK).order_by(files.c.position)
 
 
 def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
@@ -112,12 +113,35 @@ def _alias_document(move: Move) -> AliasDocument | None:
     return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == "done")
 
 
-def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) -> list[DownloadUrl]:
-    """A signed GET URL for each path. Reads of assets that are not public are written to the audit log."""
-    parts, now = _parts(body.part), ports.clock.now()
+def work_files(ports: Ports, caller: Caller, reference: str) -> list[FileDocument]:
+    """A model's work files. Its document omits them, because users pass documents on. Raises as `find_part`."""
     with ports.catalogue.reading() as connection:
-        asset = find_content(connection, caller, reference, now, allow_revoked=True)
-        mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(parts))
+        _, mine = find_part(connection, caller, reference, WORK, ports.clock.now(), allow_revoked=True)
+        return _documents(connection.execute(mine.order_by(files.c.position)).all())
+
+
+def find_part(
+    connection: sa.Connection, caller: Caller, reference: str, part: str, now: float, *, allow_revoked: bool
+) -> tuple[Asset, sa.Select[Any]]:
+    """An asset, and the query for the files of one part. Raises as `find_content` and `check_work_reader`."""
+    if part not in PARTS:
+        raise Invalid(f"unknown part {part[:50]!r}; supported: {', '.join(PARTS)}")
+    asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
+    if part == WORK:
+        check_work_reader(connection, caller, asset, now)
+    return asset, sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(PARTS[part]))
+
+
+def is_audited(asset: Asset, part: str) -> bool:
+    """Whether downloads of this part are written to the audit log."""
+    return part == WORK or asset.visibility != Visibility.PUBLIC
+
+
+def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) -> list[DownloadUrl]:
+    """A signed GET URL for each path. Writes the read to the audit log if the part `is_audited`."""
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        asset, mine = find_part(connection, caller, reference, body.part, now, allow_revoked=True)
         rows = {row.path: row for row in connection.execute(mine.where(files.c.path.in_([*body.paths, LIST])))}
         packed = LIST in rows and not rows.keys() >= set(body.paths)
         if packed:
@@ -126,7 +150,7 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
     absent = [path for path in body.paths if path not in rows and path not in places]
     if absent:
         raise Invalid(f"{reference} has no file {absent[0][:200]!r} in its part {body.part}")
-    if asset.visibility != Visibility.PUBLIC:
+    if is_audited(asset, body.part):
         with ports.catalogue.transaction() as connection:
             note_reader(connection, caller, asset, now, files=len(body.paths), part=body.part)
     store, seconds = ports.store(), ports.settings.url_seconds
@@ -167,22 +191,15 @@ def read_file(ports: Ports, caller: Caller, reference: str, path: str, *, part: 
 def locate(
     ports: Ports, caller: Caller, reference: str, path: str, part: str, *, allow_revoked: bool
 ) -> tuple[Asset, str, ListedFile]:
-    """The asset, the key of the blob that has the file, and its place there. Raises as `find_content`."""
+    """The asset, the key of the blob that has the file, and its place there. Raises as `find_part`."""
     with ports.catalogue.reading() as connection:
-        asset = find_content(connection, caller, reference, ports.clock.now(), allow_revoked=allow_revoked)
-        mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(_parts(part)))
+        asset, mine = find_part(connection, caller, reference, part, ports.clock.now(), allow_revoked=allow_revoked)
         rows = {row.path: row for row in connection.execute(mine)}
     if row := rows.get(path):
         return asset, row.key, ListedFile(path, row.size, row.digest.removeprefix("sha256:"))
     if LIST in rows and (place := _find_in_packs(ports, rows, {path}).get(path)):
         return asset, place[0].key, place[1]
     raise NotFound(f"{reference} has no file {path[:200]!r}" + ("" if rows else f": it is {asset.state}"))
-
-
-def _parts(part: str) -> tuple[str, ...]:
-    if part not in PARTS:
-        raise Invalid(f"unknown part {part[:50]!r}; supported: {', '.join(PARTS)}")
-    return PARTS[part]
 
 
 def _find_in_packs(

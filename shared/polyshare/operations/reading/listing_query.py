@@ -11,7 +11,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue import names, search
 from polyshare.catalogue.assets import BRIEF_COLUMNS, BriefAsset, read_brief
-from polyshare.catalogue.statements import in_list, written
+from polyshare.catalogue.statements import in_list, one_of, written
 from polyshare.catalogue.tables import assets, field_values, files
 from polyshare.domain.assets import Caller, Kind
 from polyshare.domain.conditions import Condition
@@ -21,7 +21,9 @@ from polyshare.operations.rule import ACKNOWLEDGED, CALLER, NOT_ERASED, READABLE
 
 _KEPT_QUERIES = 128
 _ROOT = sa.bindparam("content_root", type_=assets.c.content_root.type)
-_WITH_FILE = sa.select(files.c.asset).where(files.c.digest == sa.bindparam("digest"), files.c.part != "report")
+_WITH_FILE = sa.select(files.c.asset).where(
+    files.c.digest == sa.bindparam("digest"), one_of(files.c.part, ("content", "source", "result"))
+)
 _BEFORE = sa.tuple_(sa.bindparam("before_time", type_=sa.Double), sa.bindparam("before_id", type_=sa.Text))
 _FILTERS: Mapping[str, sa.ColumnElement[bool]] = {  # each applies if its parameter is given
     "kind": assets.c.kind == sa.bindparam("kind"),

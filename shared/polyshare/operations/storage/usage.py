@@ -9,12 +9,13 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import NameUsage, OrganisationUsage, Usage
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Role
 from polyshare.errors import Forbidden
 from polyshare.operations.access import organisation_of
-from polyshare.operations.rule import GOVERNABLE, READABLE, caller_values
+from polyshare.operations.rule import GOVERNABLE, READABLE, caller_values, meets, reads_inputs
 from polyshare.operations.storage.open_uploads import open_uploads, uncommitted
 from polyshare.operations.storage.room import stored_bytes
 
@@ -80,6 +81,7 @@ def _of_organisation(connection: sa.Connection, ports: Ports, caller: Caller, or
 def _bytes_by_asset(connection: sa.Connection, ids: sa.Select[str], values: Mapping[str, Any]) -> list[tuple[str, int]]:
     """The bytes of these assets, with their translations. A blob counts for the oldest: ids are ordered by time."""
     known = ids.cte()
+    is_listed = sa.or_(files.c.part != WORK, meets(files.c.asset, GOVERNABLE), reads_inputs(files.c.asset))
     own = sa.select(files.c.asset, files.c.key, files.c.size).join(known, known.c.id == files.c.asset)
     translated = (
         sa.select(parents.c.parent, files.c.key, files.c.size)
@@ -87,7 +89,7 @@ def _bytes_by_asset(connection: sa.Connection, ids: sa.Select[str], values: Mapp
         .join(known, known.c.id == parents.c.parent)
         .where(parents.c.role == "model")
     )
-    uses = sa.union_all(own, translated).subquery()
+    uses = sa.union_all(own.where(is_listed), translated).subquery()
     blobs = (
         sa.select(sa.func.min(uses.c.asset).label("asset"), uses.c.size).group_by(uses.c.key, uses.c.size).subquery()
     )

@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.tables import files, stages
 from polyshare.context import Ports
 from polyshare.domain import decoding
@@ -23,10 +24,10 @@ from polyshare.errors import Mismatch, NotFound, Unavailable
 from polyshare.operations.uploads.blobs import is_of_pack, parts_key
 from polyshare.ports import Bucket, Head, Store
 
-DAMAGED = "damaged"  # a stage; its detail is the path of the file
-IS_MARKED = sa.exists().where(
-    stages.c.asset == files.c.asset, stages.c.stage == DAMAGED, stages.c.detail == files.c.path
-)
+DAMAGED = "damaged"  # a stage; its detail is the label of the file
+# All readers of a model see its stages, so a work file is labelled with its number instead of its path.
+LABEL = sa.case((files.c.part == WORK, "work file " + sa.cast(files.c.position + 1, sa.Text)), else_=files.c.path)
+IS_MARKED = sa.exists().where(stages.c.asset == files.c.asset, stages.c.stage == DAMAGED, stages.c.detail == LABEL)
 MISSING, CHANGED = "is missing", "does not match its digest"
 
 _READ_SECONDS = 10.0  # in a request. SeaweedFS tries for longer than this to read an object that has rotted
@@ -100,21 +101,21 @@ def mark(ports: Ports, keys: Iterable[str]) -> None:
     """Mark blobs as damaged, in each asset that has them."""
     for key in keys:
         with ports.catalogue.transaction() as connection:
-            unmarked = sa.select(files.c.asset, files.c.path).where(files.c.key == key, ~IS_MARKED)
-            for asset, path in connection.execute(unmarked).all():
-                stage = {"asset": asset, "stage": DAMAGED, "at": ports.clock.now(), "detail": path}
+            unmarked = sa.select(files.c.asset, LABEL).where(files.c.key == key, ~IS_MARKED)
+            for asset, label in connection.execute(unmarked).all():
+                stage = {"asset": asset, "stage": DAMAGED, "at": ports.clock.now(), "detail": label}
                 connection.execute(stages.insert(), stage)
 
 
 def marked_keys(ports: Ports) -> set[str]:
     with ports.catalogue.reading() as connection:
-        its_file = (files.c.asset == stages.c.asset) & (files.c.path == stages.c.detail)
+        its_file = (files.c.asset == stages.c.asset) & (stages.c.detail == LABEL)
         return set(connection.scalars(sa.select(files.c.key).join(stages, its_file).where(stages.c.stage == DAMAGED)))
 
 
 def unmark(connection: sa.Connection, key: str) -> None:
-    for asset, path in connection.execute(sa.select(files.c.asset, files.c.path).where(files.c.key == key)).all():
-        its_mark = stages.c.asset == asset, stages.c.stage == DAMAGED, stages.c.detail == path
+    for asset, label in connection.execute(sa.select(files.c.asset, LABEL).where(files.c.key == key)).all():
+        its_mark = stages.c.asset == asset, stages.c.stage == DAMAGED, stages.c.detail == label
         connection.execute(stages.delete().where(*its_mark))
 
 

@@ -139,11 +139,13 @@ def collect(
     manifest: Manifest,
     reused: Mapping[str, str],
     inline: Mapping[str, str] = {},
+    *,
+    path_prefix: str = "",
 ) -> list[Stored]:
     """The stored files of a manifest. Completes multipart uploads; raises Conflict naming the missing files.
 
     Files are not read again: the store has checked them against the checksum in the signed URL. `inline` are those that
-    `put_inline` has just stored.
+    `put_inline` has just stored. A file that was uploaded with `path_prefix` before its path takes precedence.
     """
     store = ports.store()
     there = inline if len(inline) + len(reused) == len(manifest.entries) else stored_keys(ports, organisation, upload)
@@ -154,6 +156,9 @@ def collect(
             stored.append(Stored(entry, reused[entry.path]))
             continue
         key = key_of(organisation, upload, entry.path, entry.size, entry.digest.sha256.hex())
+        if path_prefix:
+            prefixed = key_of(organisation, upload, path_prefix + entry.path, entry.size, entry.digest.sha256.hex())
+            key = prefixed if prefixed in started else key
         if entry.digest.parts == 1 and key in there:
             stored.append(Stored(entry, there[key]))
         elif entry.digest.parts > 1 and _complete(ports, started.get(key), entry):

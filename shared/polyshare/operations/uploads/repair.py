@@ -10,7 +10,7 @@ from polyshare.context import Ports
 from polyshare.operations import journal
 from polyshare.operations.journal.changes import Repaired
 from polyshare.operations.uploads.blobs import is_of_pack, parts_key
-from polyshare.operations.uploads.damage import IS_MARKED, unmark
+from polyshare.operations.uploads.damage import IS_MARKED, LABEL, unmark
 from polyshare.ports import Bucket
 
 _new = files.alias("new")
@@ -41,13 +41,13 @@ def _replace(ports: Ports, donor: str, damaged: str, intact: str) -> bool:
         is_marked = connection.scalar(sa.select(files.c.key).where(files.c.key == intact, IS_MARKED).limit(1))
         if row is None or row.erased is not None or is_marked:
             return False
-        holders = sa.select(files.c.asset, files.c.path).join(assets, assets.c.id == files.c.asset)
+        holders = sa.select(files.c.asset, LABEL).join(assets, assets.c.id == files.c.asset)
         repaired = holders.where(files.c.key == damaged, assets.c.erased.is_(None)).order_by(files.c.asset)
         change = Repaired(at=ports.clock.now(), damaged=damaged, intact=intact)
         unmark(connection, damaged)
-        for asset, path in connection.execute(repaired).all():
+        for asset, label in connection.execute(repaired).all():
             holder = lock_asset(connection, asset)
             assert holder is not None
             journal.record(connection, ports, holder, change)
-            connection.execute(stages.insert(), {"asset": asset, "stage": "repaired", "at": change.at, "detail": path})
+            connection.execute(stages.insert(), {"asset": asset, "stage": "repaired", "at": change.at, "detail": label})
     return True

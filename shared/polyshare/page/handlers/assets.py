@@ -18,7 +18,7 @@ from polyshare.operations.governance import govern
 from polyshare.operations.reading.content import each_file
 from polyshare.operations.reading.evaluation import evaluation as evaluation_of
 from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.operations.reading.fetch_asset import note_read, read_file, work_files
 from polyshare.operations.reading.lineage import children, lacks_ancestors
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import summaries
@@ -166,6 +166,8 @@ def _files(call: Call[None, AssetQuery], document: api.AssetDocument) -> dict[st
     """One page of the files whose paths have the text `q`."""
     parts = [part for part in ("main", "source", "report") if files_of(document, part)] or ["main"]
     query = call.query
+    if query.part == "work" or _has_readable_work(call, document):  # `each_file` explains a refusal
+        parts.append("work")
     part = query.part if query.part in parts else parts[0]
     text, start = query.q, query.start
     with closing(each_file(call.ports, call.caller, document.id, part)) as files:
@@ -173,6 +175,13 @@ def _files(call: Call[None, AssetQuery], document: api.AssetDocument) -> dict[st
         found = list(islice(matching, start, start + _FILES + 1))
     following = start + _FILES if found[_FILES:] else 0
     return {"parts": parts, "part": part, "filter": text, "listed": found[:_FILES], "following": following}
+
+
+def _has_readable_work(call: Call, document: api.AssetDocument) -> bool:
+    try:
+        return document.kind == "model" and bool(work_files(call.ports, call.caller, document.id))
+    except Forbidden:
+        return False
 
 
 def _onnx(call: Call, document: api.AssetDocument, translation: api.Relative | None) -> dict[str, Any]:

@@ -25,7 +25,8 @@ class FileQuery(Query, frozen=True):
     part: Annotated[
         str,
         documented(
-            "the asset's files, its training code, or its job's logs and saved files", enum=["main", "source", "report"]
+            "the asset's files, its training code, its job's logs and saved files, or the rest of its working folder",
+            enum=["main", "source", "report", "work"],
         ),
     ] = "main"
 

@@ -1,0 +1,168 @@
+"""Only readers of a model and of all its inputs learn anything about its work files."""
+
+from hashlib import sha256
+
+import pytest
+import sqlalchemy as sa
+
+from polyshare.catalogue.tables import files
+from polyshare.cli import main
+from polyshare.disk.progress import Silent
+from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.errors import Invalid
+from polyshare.operations import journal
+from polyshare.operations.jobs.cancel import cancel
+from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.operations.reading.listing import listing
+from polyshare.operations.recovery.check import CheckTally, check
+from polyshare.operations.storage.usage import usage
+from polyshare.ports import Bucket
+from tests.support.http_world import HttpWorld
+from tests.support.manual_job import ManualJob
+from tests.support.page_requests import get, tab
+from tests.support.world import ALICE, BOB, CAROL, EVERYBODY, World, rebuilt
+
+ROWS = b"private rows"
+MODEL = {"model.bin": b"weights"}
+WORK = {"holdout.csv": ROWS, "model.bin": b"earlier weights"}
+
+
+@pytest.fixture
+def http(tmp_path):
+    return HttpWorld(tmp_path)
+
+
+def start(world, **more):
+    data = world.dataset(name="data", visibility="private").id
+    return world.model(data, name="m", visibility="public", translate=False, **more).id, ManualJob(world)
+
+
+def train(world, **more):
+    model, job = start(world, **more)
+    job.complete(MODEL, work=WORK)
+    return model
+
+
+def read(world, model, path, part="work"):
+    return read_file(world.ports, ALICE, model, path, part=part, limit=100)
+
+
+def readers(http, model):
+    """The callers who get the work files. All doors must agree."""
+    found = set()
+    for caller in EVERYBODY:
+        who = caller if caller.subject else None
+        replies = [
+            http.call("fetch_asset", "GET", f"/{model}/work", caller=who),
+            http.call("fetch_asset", "GET", f"/{model}/files/holdout.csv", query="part=work", caller=who),
+            http.call("fetch_asset", "POST", f"/{model}/urls", {"paths": ["holdout.csv"], "part": "work"}, caller=who),
+            get(http, f"/assets/{model}/files/holdout.csv", who, query="part=work"),
+            get(http, f"/assets/{model}", who, query="tab=files&part=work"),
+        ]
+        if all(reply.status == 200 for reply in replies):
+            found.add(caller.subject)
+        else:
+            assert {reply.status for reply in replies} <= {403, 404}
+    return found
+
+
+def test_readers_need_the_model_and_each_input_on_every_request(http):
+    world = http.world
+    base = world.imported(visibility="private").id
+    model = train(world, inputs={"base": base})
+    world.govern("share", base, {"organisation": "other"})
+    world.govern("share", "acme/data", {"organisation": "other", "evaluate_only": {"evaluations": 1}})
+    world.govern("visibility", "acme/data", {"visibility": "organisation"})
+    assert readers(http, model) == {"alice"}
+    world.govern("share", "acme/data", {"organisation": "other", "expires": world.clock.now() + 60})
+    assert readers(http, model) == {"alice", "carol"}
+    world.clock.time += 61
+    world.govern("visibility", base, {"visibility": "public"})
+    assert readers(http, model) == {"alice", "bob", "rita", "ada"}
+    world.govern("visibility", model, {"visibility": "private"})
+    assert readers(http, model) == {"alice"}
+    world.govern("erase", base, {"confirm": base})
+    assert readers(http, model) == set()
+
+
+def test_documents_pages_and_refusals_reveal_no_name(http):
+    model = train(http.world)
+    assert "holdout" not in str(http.world.get("fetch_asset", f"/{model}"))
+    assert "Work files" in tab(http, model, "files")
+    assert "holdout.csv" in tab(http, model, "files", part="work")
+    assert "Work files" not in tab(http, model, "files", BOB)
+    (refusal,) = {
+        http.call("fetch_asset", "GET", f"/{model}/files/{path}", query="part=work", caller=CAROL).detail
+        for path in ("holdout.csv", "absent")
+    }
+    assert "all its inputs" in refusal
+
+
+def test_only_the_work_files_of_a_public_model_are_audited(http):
+    model = train(http.world)
+    for part, content in (("main", MODEL), ("work", WORK)):
+        reply = http.call("fetch_asset", "GET", f"/{model}/files/model.bin", query={"part": part})
+        assert reply.body == content["model.bin"]
+        http.world.post("fetch_asset", f"/{model}/urls", {"paths": ["model.bin"], "part": part})
+    entries = http.world.get("govern", f"/audit?asset={model}").entries
+    assert [entry.detail["part"] for entry in entries if entry.action == "read"] == ["work", "work"]
+
+
+def test_colleague_can_neither_claim_nor_find_nor_measure_them(database):
+    world = World(settings={"database": database})
+    train(world)
+    assert world.declared({"rows": ROWS, **MODEL}, BOB).missing == ["rows"]
+    for content, count in ((ROWS, 0), (b"weights", 1)):
+        assert len(listing(world.ports, BOB, sha256=sha256(content).hexdigest()).assets) == count
+    for caller, size in ((BOB, 7), (ALICE, 34)):
+        assert {name.name: name.bytes for name in usage(world.ports, caller).organisations[0].names}["m"] == size
+
+
+def test_damage_and_repair_show_no_path(http):
+    world = http.world
+    model = train(world)
+    (row,) = world.rows(sa.select(files).where(files.c.path == "holdout.csv"))
+    world.store.delete(Bucket.BLOBS, [row.key])
+    assert list(map(str, check(world.ports, CheckTally(), Silent()))) == ["acme/m@1: work file 1 is missing"]
+    assert "holdout" not in str(world.get("query_status", f"/{model}", BOB))
+    world.dataset({"again": ROWS})
+    world.settle()
+    assert "holdout" not in str(world.get("query_status", f"/{model}", BOB))
+    assert read(world, model, "holdout.csv") == ROWS
+    assert check(world.ports, CheckTally(), Silent()) == []
+
+
+@pytest.mark.parametrize("ending", ["trained", "failed", "cancelled"])
+def test_they_survive_a_rebuild_but_no_erasure(world, ending):
+    model, job = start(world)
+    if ending == "cancelled":
+        cancel(world.ports, ALICE, model)
+    job.complete(MODEL, work=WORK, outcome="failed" if ending == "failed" else "trained")
+    assert "holdout" not in str(journal.read(world.ports, model)[1][-1].files), "release 0.6.0 rebuilds from these"
+    assert read(rebuilt(world), model, "holdout.csv") == ROWS
+    (row,) = world.rows(sa.select(files).where(files.c.path == "holdout.csv"))
+    world.govern("erase", model, {"confirm": model})
+    assert world.store.head(Bucket.BLOBS, row.key) is None
+
+
+@pytest.mark.parametrize(("path", "prefix"), [("model.bin", "/work/"), ("other.bin", "")])
+def test_large_file_can_have_the_size_and_path_of_the_model(world, path, prefix):
+    model, job = start(world)
+    job.complete({"model.bin": b"m" + bytes(SMALLEST_PART)}, work={path: b"w" + bytes(SMALLEST_PART)}, prefix=prefix)
+    assert read(world, model, "model.bin", "main").startswith(b"m")
+    assert read(world, model, path).startswith(b"w")
+
+
+def test_translation_has_none(world):
+    world.post("translate", "/", {"model": world.imported({"model.onnx": b"x"}, metadata={"framework": "onnx"}).id})
+    with pytest.raises(Invalid, match="only trainings"):
+        ManualJob(world).complete({}, work=WORK, outcome="failed")
+
+
+def test_fetch(late, tmp_path, capsys):
+    with late.server.lock:
+        train(late.world)
+    assert main(["fetch", "acme/m", "--part", "work", "-o", str(tmp_path / "out")]) == 0
+    assert {path.name: path.read_bytes() for path in (tmp_path / "out").iterdir()} == WORK
+    assert main(["fetch", "acme/data", "--part", "work", "-o", str(tmp_path / "none")]) != 0
+    assert "has no work files" in capsys.readouterr().err
