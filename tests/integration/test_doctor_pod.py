@@ -21,7 +21,9 @@ BATCH = "/apis/batch/v1/namespaces/polyshare"
 PODS = "/api/v1/namespaces/polyshare/pods"
 DATABASE = {"what": "database", "well": True, "found": "revision 0501", "advice": "", "warning": False}
 DAMAGE = {"subject": "acme/digits@1", "problem": "a file is missing", "key": "acme/abc"}
-CHECKED = {"well": False, "assets": 2, "objects": 3, "bytes": 40, "damage": [DAMAGE]}
+LEAK = {"cause": "files were taken from the working folder", "files": ["rows.joblib"]}
+EXPOSED = {"model": "acme/m@1", "translation": None, "owner": "al", "readers": ["x"], "leaks": [LEAK], "remedy": "y"}
+CHECKED = {"well": False, "assets": 2, "objects": 3, "bytes": 40, "damage": [DAMAGE], "exposed": [EXPOSED]}
 
 
 @dataclass
@@ -110,6 +112,11 @@ def test_check_reports_the_damage_that_its_pod_finds(cluster: Cluster, capsys: p
     code, answer, _ = check(capsys)
     assert (code, answer) == (1, CHECKED)
     assert cluster.jobs == []
+
+
+def test_check_by_an_earlier_release_does_not_claim_that_nothing_is_exposed(cluster: Cluster, capsys) -> None:
+    cluster.log = json.dumps({name: value for name, value in CHECKED.items() if name != "exposed"})
+    assert check(capsys)[1]["exposed"] is None
 
 
 @pytest.mark.parametrize(("options", "started"), [((), 1), (("--restart",), 2)])

@@ -236,6 +236,8 @@ class Grants(Struct):
     """Translations that were shared or published on their own, with the readers that this model lacks."""
     evaluate_only: list[EvaluationGrant] = []
     """The organisations that can evaluate models on this dataset, but can't read it."""
+    warnings: list[str] = []
+    """Reasons not to give this asset more readers: a model of release 0.6.0 may reveal its data."""
 
 
 class Audited(Struct):

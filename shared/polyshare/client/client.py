@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import secrets
 import tempfile
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
@@ -33,7 +34,7 @@ from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
 from polyshare.domain.training_log import read_metrics
-from polyshare.errors import Conflict
+from polyshare.errors import Conflict, printable
 from polyshare.settings import function_url
 
 if TYPE_CHECKING:
@@ -655,7 +656,8 @@ class Client:
         Args:
             folder: The destination.
             paths: Only these files, folders or patterns, such as `*.csv`. The saved document lists no others.
-            part: `main`, `source` (the training code) or `report` (the job's logs, and what a training saved).
+            part: `main`, `source` (the training code), `report` (the job's logs, and what a training saved) or
+                `work` (the rest of a training's working folder; raises Forbidden unless you can read all its inputs).
             force: Overwrite your files at the paths of the asset. `replaced` of the result names them.
         """
         from polyshare.client import reading
@@ -854,12 +856,13 @@ class Client:
     # Only an asset's registrant and its organisation's admins can govern it. Others get Forbidden.
 
     def share(self, ref: str, organisation: str, *, expires: float | None = None) -> api.Grants:
-        """Let another organisation read an asset.
+        """Let another organisation read an asset. Warns first if it is a model that may reveal its data.
 
         Args:
             organisation: The organisation that gets the grant.
             expires: The end of the grant, in Unix seconds. Default: never.
         """
+        self._warn_before_sharing(ref)
         return self._govern(ref, "share", api.Grants, api.Share(organisation=organisation, expires=expires))
 
     def share_to_evaluate(
@@ -900,11 +903,13 @@ class Client:
         return self._govern(ref, "unshare", api.Grants, api.Unshare(organisation=organisation))
 
     def set_visibility(self, ref: str, visibility: Visibility) -> api.Grants:
-        """Set an asset's visibility. Grants are not affected.
+        """Set an asset's visibility. Grants are not affected. Warns first like `share`, except for `private`.
 
         Args:
             visibility: `private`, `organisation` or `public`.
         """
+        if visibility != Visibility.PRIVATE:
+            self._warn_before_sharing(ref)
         return self._govern(ref, "visibility", api.Grants, api.SetVisibility(visibility=visibility))
 
     def grants(self, ref: str) -> api.Grants:
@@ -1099,6 +1104,10 @@ class Client:
         """
         query = {"organisation": organisation, "asset": asset, "cursor": cursor}
         return self._endpoint.call("GET", "govern", "/audit", api.AuditLog, query=query)
+
+    def _warn_before_sharing(self, ref: str) -> None:
+        for warning in self.grants(ref).warnings:
+            warnings.warn(printable(warning), stacklevel=3)
 
     def _govern(self, ref: str, action: str, kind: type[_T], body: object) -> _T:
         return self._endpoint.call("POST", "govern", f"{segment(ref)}/{action}", kind, body)

@@ -19,6 +19,7 @@ from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.context import Ports
+    from polyshare.operations.governance.exposure import Exposure
     from polyshare.operations.recovery.check import CheckTally, Damage
 
 
@@ -36,6 +37,8 @@ def check(
 
     This reads the registry of this machine, which can run meanwhile, or the folder BACKUP. An interrupted check
     continues when you run it again.
+
+    It also lists the models of release 0.6.0 that may reveal their data. They don't change the exit code.
     """
     if sum(map(bool, (backup, data, cluster))) > 1:
         raise Invalid("check one thing at a time: a backup, --data or --cluster")
@@ -52,6 +55,7 @@ def check(
             checked, damage = _check_registry(out, ports, restart)
 
     def print_text() -> None:
+        _print_exposed(checked.exposed)
         for one in damage:
             echo(f"{style('damaged', fg='red', bold=True)}  {one}")
         verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
@@ -63,8 +67,24 @@ def check(
             echo("To repair a file, register it again in the same organisation, under any name.")
 
     counts = {"assets": checked.assets, "objects": checked.objects, "bytes": checked.bytes}
-    out.answer({"well": not damage, **counts, "damage": damage}, print_text)
+    out.answer({"well": not damage, **counts, "damage": damage, "exposed": checked.exposed}, print_text)
     return 1 if damage else 0
+
+
+def _print_exposed(exposed: list[Exposure] | None) -> None:
+    if exposed is None:
+        echo("This cluster's release can't list the models that may reveal their data: upgrade it, and check again.")
+    if not exposed:
+        return
+    for exposure in exposed:
+        subject = f"{exposure.model} of {exposure.owner}"
+        if exposure.translation:
+            subject = f"the translation {exposure.translation} of {subject}"
+        readers = ", ".join(exposure.readers)
+        echo(f"{style('exposed', fg='yellow', bold=True)}  {subject} may reveal its data to {readers}")
+        for leak in exposure.leaks:
+            echo(f"         {leak}")
+    echo(exposed[0].remedy)
 
 
 def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally, list[Damage]]:

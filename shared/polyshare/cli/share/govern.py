@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import re
+import sys
 import time
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import datetime
 from typing import TYPE_CHECKING
 
@@ -25,9 +29,12 @@ from polyshare.cli.output import (
 )
 from polyshare.cli.units import read_seconds
 from polyshare.domain.assets import Visibility
+from polyshare.errors import Conflict
 
 if TYPE_CHECKING:
     from polyshare.client import Client
+
+_yes_option = click.option("--yes", is_flag=True, help="Don't ask for confirmation after a warning.")
 
 
 @click.command()
@@ -49,6 +56,7 @@ if TYPE_CHECKING:
 )
 @click.option("--show-columns", is_flag=True, help="With --evaluate-only: show the names and types of the columns.")
 @reading_parameters
+@_yes_option
 @with_json
 def share(
     out: Output,
@@ -59,6 +67,7 @@ def share(
     least_rows: int | None,
     show_columns: bool,
     parameters: dict[str, str],
+    yes: bool,
 ) -> None:
     """Let another organisation read an asset, or only evaluate its models on a dataset."""
     expires = _moment(until)
@@ -66,7 +75,8 @@ def share(
         raise click.UsageError("--least-rows, --show-columns and --param need --evaluate-only N")
     with out.client() as client:
         if count is None:
-            found = client.share(ref, organisation, expires=expires)
+            with _after_warnings(out, client, ref, yes):
+                found = client.share(ref, organisation, expires=expires)
         else:
             found = client.share_to_evaluate(
                 ref,
@@ -95,11 +105,16 @@ def unshare(out: Output, ref: str, organisation: str) -> None:
 @click.command()
 @click.argument("ref")
 @click.argument("to", type=click.Choice([v.value for v in Visibility]))
+@_yes_option
 @with_json
-def visibility(out: Output, ref: str, to: str) -> None:
+def visibility(out: Output, ref: str, to: str, yes: bool) -> None:
     """Set who can read an asset. Organisations that it is shared with keep their access."""
     with out.client() as client:
-        found = client.set_visibility(ref, Visibility(to))
+        if to == Visibility.PRIVATE:
+            found = client.set_visibility(ref, Visibility.PRIVATE)
+        else:
+            with _after_warnings(out, client, ref, yes):
+                found = client.set_visibility(ref, Visibility(to))
     out.answer(found, lambda: _print(found))
 
 
@@ -110,6 +125,7 @@ def grants(out: Output, ref: str) -> None:
     """Show an asset's visibility, and the organisations that it is shared with."""
     with out.client() as client:
         found = client.grants(ref)
+    _print_warnings(found)
     out.answer(found, lambda: _print(found))
 
 
@@ -125,6 +141,24 @@ def audit(out: Output, organisation: str | None, asset: str | None, cursor: str 
         out.answer(found, lambda: _print_audit(client, found.entries))
     if found.cursor and not out.as_json:
         next_page("audit", organisation=organisation, asset=asset, cursor=found.cursor)
+
+
+@contextmanager
+def _after_warnings(out: Output, client: Client, ref: str, yes: bool) -> Iterator[None]:
+    """Print the warnings against sharing an asset. On a terminal, raises Conflict unless the user confirms."""
+    found = client.grants(ref)
+    _print_warnings(found)
+    is_terminal = sys.stdin is not None and sys.stdin.isatty() and sys.stderr.isatty()
+    asks = is_terminal and not yes and not out.as_json
+    if found.warnings and asks and not click.confirm("Continue?", err=True):
+        raise Conflict("nothing was changed: answer y, or confirm with --yes")
+    with warnings.catch_warnings(action="ignore", category=UserWarning):  # the client would repeat them
+        yield
+
+
+def _print_warnings(found: Grants) -> None:
+    for warning in found.warnings:
+        echo(f"{style('warning', fg='yellow', bold=True)}: {warning}", err=True)
 
 
 def _print_audit(client: Client, entries: list[Audited]) -> None:

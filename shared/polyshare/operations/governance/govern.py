@@ -21,6 +21,7 @@ from polyshare.operations.access import find_to_govern, note, organisation_of
 from polyshare.operations.evaluations.grants import grants_of
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import pin_before_change
+from polyshare.operations.governance.exposure import sharing_warnings
 from polyshare.operations.governance.following import pass_on, wider_translations
 from polyshare.operations.journal.changes import Shared, SharedToEvaluate, Unshared, VisibilitySet
 from polyshare.operations.rule import models_of, standing
@@ -46,7 +47,8 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
         note(connection, caller, grant.tag(), asset, now, detail=detail)
         journal.record(connection, ports, asset, grant)
         pass_on(connection, ports, asset, older=True)
-        return _grants(connection, caller, asset, now)
+        found = _grants(connection, caller, asset, now)
+    return replace(found, warnings=sharing_warnings(ports, caller, asset))
 
 
 def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Grants:
@@ -58,7 +60,8 @@ def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Gran
             raise Conflict(f"{reference} is not shared with {body.organisation[:64]}")
         note(connection, caller, "unshare", asset, now, detail={"with": body.organisation})
         journal.record(connection, ports, asset, Unshared(at=now, organisation=body.organisation))
-        return _grants(connection, caller, asset, now)
+        found = _grants(connection, caller, asset, now)
+    return replace(found, warnings=sharing_warnings(ports, caller, asset))
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
@@ -76,13 +79,16 @@ def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibi
         journal.record(connection, ports, asset, change)
         asset = get_asset(connection, asset.id)
         pass_on(connection, ports, asset, older=not narrows)
-        return _grants(connection, caller, asset, now)
+        found = _grants(connection, caller, asset, now)
+    return replace(found, warnings=sharing_warnings(ports, caller, asset))
 
 
 def list_grants(ports: Ports, caller: Caller, reference: str) -> Grants:
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        return _grants(connection, caller, find_to_govern(connection, caller, reference, now), now)
+        asset = find_to_govern(connection, caller, reference, now)
+        found = _grants(connection, caller, asset, now)
+    return replace(found, warnings=sharing_warnings(ports, caller, asset))
 
 
 def audit_log(

@@ -23,6 +23,7 @@ from polyshare.errors import Erased, Invalid, Mismatch
 from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import check_content
+from polyshare.operations.governance.exposure import Exposure, exposures
 from polyshare.operations.reading.fetch_asset import document_of
 from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
@@ -60,6 +61,7 @@ class CheckTally(msgspec.Struct):
     last_asset: str = ""
     damaged_keys: list[str] = []
     damaged_assets: list[str] = []
+    exposed: list[Exposure] | None = None  # no damage; None until the end, and from a cluster of an earlier release
 
 
 def check(
@@ -75,6 +77,7 @@ def check(
             found += _check_assets(ports, checked, threads, on_step)
         finally:
             threads.shutdown(cancel_futures=True)
+    checked.exposed = list(exposures(ports))
     return [*found, *_missing_records(ports)]
 
 
@@ -123,10 +126,10 @@ def _bytes_after(ports: Ports, key: str) -> int:
 
 def _holders(ports: Ports, key: str, problem: str) -> list[Damage]:
     """The assets that have a damaged blob. One that was erased or repaired meanwhile no longer has it."""
-    columns = assets.c.id, assets.c.organisation, assets.c.name, assets.c.version, files.c.path
+    columns = assets.c.id, assets.c.organisation, assets.c.name, assets.c.version, damage.LABEL.label("file")
     query = _LIVE_FILES.with_only_columns(*columns).where(files.c.key == key).order_by(assets.c.id, files.c.path)
     with ports.catalogue.reading() as connection:
-        return [Damage(reference_of(row), f"{row.path} {problem}", key) for row in connection.execute(query)]
+        return [Damage(reference_of(row), f"{row.file} {problem}", key) for row in connection.execute(query)]
 
 
 def _check_assets(

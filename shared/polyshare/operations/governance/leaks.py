@@ -1,0 +1,111 @@
+"""Finds the files in which a training of release 0.6.0 may have left values of its data. Doubtful files count.
+
+The names and texts here are those that 0.6.0 wrote. They must not follow later changes of the launcher.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import PurePosixPath
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import files
+from polyshare.context import Ports
+from polyshare.domain import decoding
+from polyshare.domain.metadata import Metadata
+from polyshare.domain.saved import SAVED_MODEL
+from polyshare.domain.selection import few
+from polyshare.errors import Invalid, NotFound, Unavailable
+from polyshare.ports import Bucket
+
+LEAKING_CONTRACT = 3
+_OBSERVED = "polyshare-observed/"
+_LOG = "run.log"
+_WARNING_BYTES = 500  # the launcher's warnings were cut to this size
+_READ_BYTES = 1024 * 1024
+_EXCEPTION = re.compile(r"\w+: ")  # the observer's own texts don't start like this
+
+
+class Leak(msgspec.Struct, frozen=True):
+    """A possible leak. The files are the model's; run.log and those in saved/ are in its report."""
+
+    cause: str
+    files: list[str]
+
+    def __str__(self) -> str:
+        return f"{self.cause} ({few(self.files)})"
+
+
+def leaks_of(ports: Ports, model: Asset) -> list[Leak]:
+    """The possible leaks of a model. Other assets, and the models of other releases, have none."""
+    training = model.training_request
+    if training is None or training.get("contract") != LEAKING_CONTRACT:
+        return []
+    with ports.catalogue.reading() as connection:
+        rows = connection.execute(sa.select(files).where(files.c.asset == model.id).order_by(files.c.position)).all()
+    report = {row.path: row for row in rows if row.part == "report"}
+    outputs = {row.path: row for row in rows if row.part == "result"}
+    outputs |= {path: row for path, row in report.items() if path.startswith(SAVED_MODEL)}  # if it was cancelled late
+
+    found = []
+    if pickles := [path for path in outputs if PurePosixPath(path).match(_OBSERVED + "module-*.pkl")]:
+        found.append(Leak("a pickle of the network can contain the program's variables", pickles))
+    has_keras = "keras" in str(model.run)  # the run record lists the installed packages
+    for path, row in outputs.items():
+        if PurePosixPath(path).match(_OBSERVED + "models.json"):
+            found += [Leak(cause, [path]) for cause in _description_causes(_read_end(ports, row), has_keras)]
+    log = _read_end(ports, report[_LOG]) if _LOG in report else b""
+    candidates = [path for path in outputs if _OBSERVED not in path]
+    if candidates and (cause := _working_folder_cause(model, log)):
+        found.append(Leak(cause, candidates))
+    if b"polyshare: left out " in log:
+        found.append(Leak("the log names files that stayed in the working folder", [_LOG]))
+    return found
+
+
+def _working_folder_cause(model: Asset, log: bytes) -> str | None:
+    warnings = ""
+    with suppress(Invalid):  # `check` reports malformed metadata as damage
+        warnings = str(Metadata.from_json(model.result_metadata or {}).values().get("warnings", ""))
+    if "the model was taken from the working folder" in warnings or b"polyshare: kept from the working folder" in log:
+        return "files were taken from the working folder"
+    if not log and len(warnings.encode()) >= _WARNING_BYTES:
+        return "files may have been taken from the working folder"
+    return None
+
+
+def _description_causes(description: bytes, has_keras: bool) -> list[str]:
+    try:
+        entries = decoding.decode(description, dict[str, Any])["models"]
+        return sorted({cause for entry in entries for cause in _entry_causes(entry, has_keras)})
+    except (msgspec.MsgspecError, UnicodeError, RecursionError, KeyError, TypeError, AttributeError):
+        return ["the description is unreadable, or too large to check"]  # the program could write anything there
+
+
+def _entry_causes(entry: Mapping[str, Any], has_keras: bool) -> Iterator[str]:
+    signature = entry["signature"]
+    if any(column.get("categories") for column in signature.get("columns", ())):
+        yield "the description lists the values of categories"
+    if _EXCEPTION.match(entry.get("problem", "")):
+        yield "the description quotes an exception, which can contain values"
+    # Any pickle can be a Keras network. Other libraries store the columns' names in the model's own file anyway.
+    may_be_keras = has_keras or signature.get("model", "").endswith((".keras", ".h5", ".hdf5"))
+    preprocessing = entry.get("preprocessing", {})
+    has_names = any(column.get("name") for column in preprocessing.get("columns", ()))
+    if may_be_keras and has_names and preprocessing["takes"] != "raw":
+        yield "the description names prepared columns, and the names of dummy columns contain values"
+
+
+def _read_end(ports: Ports, file: sa.Row[Any]) -> bytes:
+    """The last bytes of a file; empty if the store fails. A damaged model's owner can then still change its readers."""
+    length = min(file.size, _READ_BYTES)
+    try:
+        return ports.store().get_range(Bucket.BLOBS, file.key, file.size - length, length) if length else b""
+    except (NotFound, Unavailable):
+        return b""

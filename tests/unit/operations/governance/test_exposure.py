@@ -1,0 +1,165 @@
+"""`check` lists the models of release 0.6.0 that may reveal their data, and sharing one warns first."""
+
+import io
+import json
+import sys
+import warnings
+
+import pytest
+
+from polyshare.catalogue.tables import assets
+from polyshare.cli import main
+from polyshare.client import Client
+from polyshare.disk.progress import Silent
+from polyshare.operations.governance.exposure import exposures
+from polyshare.operations.jobs.cancel import cancel
+from polyshare.operations.recovery.check import CheckTally, check
+from polyshare.sandbox.run import Wheel
+from tests.support.http_world import HttpWorld
+from tests.support.manual_job import ManualJob
+from tests.support.page_requests import tab
+from tests.support.world import ADMIN, ALICE, World, unavailable
+
+PICKLE = "polyshare-observed/module-0a1b2c3d.pkl"
+DESCRIPTION = "polyshare-observed/models.json"
+LEAKING = {PICKLE: b"rows"}
+KEPT = {"run.log": b"polyshare: kept from the working folder as the model: model.onnx\n"}
+CUT = {"warnings": "é" * 250}
+
+
+def train(world, files=LEAKING, *, contract=3, visibility="public", cancelled=False, **result):
+    data = world.dataset(name="data", visibility="private").id
+    model = world.model(data, name="m", visibility=visibility, translate=False).id
+    job = ManualJob(world)
+    if cancelled:
+        cancel(world.ports, ALICE, model)
+    job.complete({"model.onnx": b"weights", **files}, **result)
+    request = world.row(assets, model).request | {"contract": contract}
+    with world.catalogue.transaction() as connection:
+        connection.execute(assets.update().where(assets.c.id == model).values(request=request))
+    return model
+
+
+def described(model="model.pkl", takes="raw", name="town_Ulm", problem="", **column):
+    signature = {"model": model, "columns": [{"name": "categories", **column}]}
+    entry = {"signature": signature, "preprocessing": {"takes": takes, "columns": [{"name": name}]}, "problem": problem}
+    return {DESCRIPTION: json.dumps({"models": [entry]}).encode()}
+
+
+def readers(world):
+    return {exposure.translation or "model": exposure.readers for exposure in exposures(world.ports)}
+
+
+@pytest.mark.parametrize(
+    ("files", "more", "cause", "path"),
+    [
+        (LEAKING, {}, "pickle", PICKLE),
+        (LEAKING, {"cancelled": True}, "pickle", f"saved/model/{PICKLE}"),
+        (described(categories=["Ann"]), {}, "categories", DESCRIPTION),
+        (described(problem="KeyError: 'Ann'"), {}, "exception", DESCRIPTION),
+        (described("model.keras", "prepared"), {}, "dummy", DESCRIPTION),
+        (described(takes="unknown"), {"wheels": [Wheel("keras", "3", "")]}, "dummy", DESCRIPTION),
+        ({DESCRIPTION: b'{"models": [1]}'}, {}, "unreadable", DESCRIPTION),
+        ({}, {"metadata": {"warnings": "the model was taken from the working folder: x"}}, "were taken", "model.onnx"),
+        (described(), {"metadata": CUT, "report": KEPT}, "were taken", "model.onnx"),
+        ({}, {"metadata": CUT}, "may have been taken", "model.onnx"),
+        ({}, {"report": {"run.log": b"polyshare: left out of the model (data): ann.png"}}, "names files", "run.log"),
+    ],
+)
+def test_each_cause_is_listed_with_its_files(world, files, more, cause, path):
+    train(world, files, **more)
+    (exposure,) = exposures(world.ports)
+    (leak,) = exposure.leaks
+    assert cause in leak.cause
+    assert leak.files == [path]
+
+
+@pytest.mark.parametrize(
+    ("files", "more"),
+    [
+        (LEAKING, {"contract": 2}),
+        (LEAKING, {"contract": 4}),
+        ({"module-1.pkl": b"the user's own"}, {}),
+        (described(problem="its forward reads the training data: keep the values"), {}),
+        (described("model.keras"), {}),
+        (described("model.keras", "prepared", name=""), {}),
+        (described(takes="prepared"), {}),
+        ({}, {"metadata": CUT, "report": {"run.log": b"done"}}),
+    ],
+)
+def test_unaffected_models_get_no_entry_and_no_warning(world, files, more):
+    model = train(world, files, **more)
+    assert readers(world) == {}
+    assert world.get("govern", f"/{model}/grants").warnings == []
+
+
+def test_only_readers_without_the_data_count(database):
+    world = World(settings={"database": database})
+    model = train(world, visibility="private")
+    assert readers(world) == {}
+    world.govern("share", model, {"organisation": "other"})
+    world.govern("share", model, {"organisation": "third", "expires": world.clock.now() + 60})
+    world.govern("share", "acme/data", {"organisation": "other", "evaluate_only": {"evaluations": 1}})
+    assert readers(world) == {"model": ["members of other", "members of third"]}
+    world.clock.time += 61
+    world.govern("share", "acme/data", {"organisation": "other"})
+    world.govern("visibility", model, {"visibility": "organisation"})
+    assert readers(world) == {"model": ["members of acme"]}
+    world.govern("visibility", "acme/data", {"visibility": "public"})
+    assert readers(world) == {}
+    assert world.govern("visibility", model, {"visibility": "private"}).warnings == []
+    world.govern("erase", "acme/data", {"confirm": world.get("fetch_asset", "/acme/data").id})
+    assert readers(world) == {"model": ["members of other", "the user alice"]}
+    world.govern("erase", model, {"confirm": model})
+    assert readers(world) == {}
+
+
+def test_translation_is_listed_for_its_own_readers(world):
+    model = train(world, visibility="organisation", metadata={"framework": "onnx"})
+    translation = world.post("translate", "/", {"model": model}).id
+    assert readers(world) == {"model": ["members of acme"]}
+    assert PICKLE in world.govern("visibility", translation, {"visibility": "public"}).warnings[0]
+    world.govern("visibility", model, {"visibility": "private"})
+    assert readers(world) == {translation: ["everybody"]}
+    assert PICKLE not in world.get("govern", f"/{model}/grants", ADMIN).warnings[0]
+
+
+def test_unreadable_file_does_not_stop_the_remedy(world):
+    model = train(world, described())
+    world.store.get_range = unavailable
+    assert "unreadable" in world.govern("visibility", model, {"visibility": "private"}).warnings[0]
+
+
+def test_check_and_page_show_it(tmp_path):
+    http = HttpWorld(tmp_path)
+    model = train(http.world)
+    checked = CheckTally()
+    check(http.world.ports, checked, Silent())
+    assert [exposure.model for exposure in checked.exposed] == ["acme/m@1"]
+    assert "may reveal its data" in tab(http, model, "settings")
+
+
+def test_clients_warn_before_the_change(late, capsys, monkeypatch):
+    with late.server.lock:
+        model = train(late.world, visibility="private")
+    with Client() as client, warnings.catch_warnings(action="error", category=UserWarning):
+        with pytest.raises(UserWarning, match="may reveal"):
+            client.share(model, "other")
+        with pytest.raises(UserWarning, match="may reveal"):
+            client.set_visibility(model, "public")
+        assert readers(late.world) == {}
+        client.set_visibility(model, "private")
+
+    assert main(["share", model, "other", "--json"]) == 0
+    printed = capsys.readouterr()
+    assert printed.err.count("may reveal") == 1
+    assert json.loads(printed.out)["warnings"]
+    assert main(["visibility", model, "organisation"]) == 0
+
+    monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
+    for stream in (sys.stdin, sys.stderr):
+        monkeypatch.setattr(stream, "isatty", lambda: True)
+    assert main(["visibility", model, "public"]) != 0
+    assert readers(late.world) == {"model": ["members of acme", "members of other"]}
+    assert main(["visibility", model, "public", "--yes"]) == 0
+    assert readers(late.world) == {"model": ["everybody"]}
