@@ -6,7 +6,6 @@ import pytest
 
 from polyshare.inference import Refused
 from polyshare.inference.evaluation.failure import Failure
-from polyshare.translation.pipeline import TranslationFailed
 from tests.support.predictions.doors import Doors, Refusal
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
@@ -76,23 +75,6 @@ def test_observing_changes_no_byte_and_is_repeatable(trainings, tmp_path, enviro
     observed, again = (trainings.train(environment, program, tmp_path).files() for _ in range(2))
     assert plain.items() < observed.items()
     assert observed == again
-
-
-def test_no_row_reaches_the_model(trainings, tmp_path):
-    trained = trainings.train("torch", torch_program(), tmp_path)
-    published = b"".join(trained.files().values())
-    assert "skeleton" in trained.observed[0]["signature"]
-    for row in trained.own["x"]:
-        assert row.tobytes() not in published
-        assert f"{row[1]:.3f}".encode() not in published
-
-
-def test_module_that_reads_its_training_data_is_not_published(trainings, tmp_path):
-    program = torch_program().replace("x.flatten(1)", "x - self.rows.mean(0)")
-    trained = trainings.train("torch", program, tmp_path)
-    assert trained.own["x"][0].tobytes() not in b"".join(trained.files().values())
-    with pytest.raises(TranslationFailed, match="its forward reads the training data"):
-        trainings.translate(trained)
 
 
 def test_direct_calls_of_forward_with_several_inputs(trainings, tmp_path):

@@ -76,8 +76,8 @@ def _ranked(models: list[Model]) -> list[Model]:
         by_path.setdefault(model.place.path, model)
 
     def rank(model: Model) -> tuple[Any, ...]:
-        path = model.place.path
-        return bool(model.problem), not model.is_best, not _is_named_best(model), -model.order, not model.skeleton, path
+        preference = not model.is_best, not _is_named_best(model), -model.order
+        return bool(model.problem), preference, not model.blueprint, model.place.path
 
     return sorted(by_path.values(), key=rank)
 
@@ -90,9 +90,9 @@ def _entry(model: Model, described: dict[str, Any], out: Path) -> dict[str, Any]
     signature = {"model": model.place.path.as_posix(), **model.signature, **described["signature"]}
     if model.place.key:
         signature["key"] = list(model.place.key)
-    if model.skeleton:
-        name = f"module-{hashlib.sha256(model.skeleton).hexdigest()[:8]}.pkl"
-        (out / name).write_bytes(model.skeleton)
+    if model.blueprint:
+        name = f"module-{hashlib.sha256(model.blueprint).hexdigest()[:8]}.json"
+        (out / name).write_bytes(model.blueprint)
         signature["skeleton"] = f"{FOLDER}/{name}"
     is_best = model.is_best or _is_named_best(model)
     return {**described, "signature": signature, "best": is_best, "problem": model.problem}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -33,7 +34,7 @@ class Received:
     evaluation: list[Sample] = field(default_factory=list)  # usually without augmentation
     target: Sample | None = None  # of the rows of `training`
     tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
-    categories: dict[int, list[str]] = field(default_factory=dict)  # all of them, by column; only for CatBoost
+    categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
 
 
 @dataclass
@@ -47,7 +48,7 @@ class Model:
     is_best: bool = False  # according to the program's own record
     class_count: int | None = None  # of a classifier; of a network, the width of its only output
     signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
-    skeleton: bytes = b""  # see watch.skeleton
+    blueprint: bytes = b""  # see polyshare.observer.watch.blueprint
     problem: str = ""  # why it has no description
 
 
@@ -79,6 +80,14 @@ class Notes:
     images: list[Any] = field(default_factory=list)  # the first ones of each dataset, as paths or as pixels
     classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
     charsets: list[str] = field(default_factory=list)  # with which tables were read
+
+    def uses(self) -> dict[str, list[Any]]:
+        """The part that the launcher needs to choose the model's files: see its class `Uses`."""
+        samples = [one for model in self.models for one in (*model.received.training, *model.received.evaluation)]
+        widths = [size for sample in samples for size in (sample.width, *sample.shape)]
+        widths += [model.class_count for model in self.models if model.class_count]
+        unchanged = [model.place for model in self.models if model.place.stamp == stamp(model.place.path)]
+        return {"models": [str(place.path) for place in unchanged], "widths": list(map(int, widths))}
 
 
 def stamp(path: Path) -> bytes:

@@ -54,12 +54,13 @@ class Trainings(ExitStack):
         self._residents = self.enter_context(Residents())
         self._servers = {}
 
-    def train(self, environment, program, root, mode="observed"):
+    def train(self, environment, program, root, mode="observed", write=None):
         shutil.rmtree(root, ignore_errors=True)
         trained = Trained(root)
         for folder in (root / "code", root / "model", trained.data):
             folder.mkdir(parents=True)
-        (write_table if "kilns.csv" in program else write_images)(trained.data)
+        write = write or (write_table if "kilns.csv" in program else write_images)
+        write(trained.data)
         (root / "code/train.py").write_text(program)
         server = self._server(environment, mode)
         print(root, file=server.stdin, flush=True)

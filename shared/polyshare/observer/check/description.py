@@ -7,7 +7,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.data.inputs import takes_images
-from polyshare.observer.check import images, tables, tokens
+from polyshare.observer.check import categories, images, tables, tokens
 from polyshare.observer.check.outcome import Outcome, bounds_of, is_table, pooled
 from polyshare.observer.check.registered import Registered
 from polyshare.observer.notes import Model, Notes
@@ -39,7 +39,7 @@ class Describer:
         if model.is_network and (classes := self._classes_of_datasets(model)):
             outcome.signature.setdefault("classes", classes)
         if model.received.categories:
-            tables.add_categories(outcome, model)
+            categories.add(outcome, model)
         if self._data.charset and "columns" in outcome.signature:
             outcome.signature["reading"] = {"parameters": {"charset": self._data.charset}}
         used = [one.place for one in outcome.used]

@@ -16,6 +16,7 @@ from polyshare.observer.check.outcome import Outcome, bounds_of
 from polyshare.observer.check.registered import RawTable, Registered
 from polyshare.observer.notes import Model, Transformer
 from polyshare.observer.sample import MAX_WIDTH, Sample
+from polyshare.observer.watch import session
 
 
 def check(model: Model, samples: list[Sample], transformers: list[Transformer], data: Registered) -> Outcome:
@@ -25,6 +26,8 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
             outcome = _of_table(model, sample, table, transformers, data) if sample else None
             if outcome and (len(samples) == 1 or _are_named_inputs(samples, outcome)):
                 return outcome
+    if model.is_network:  # other models have the names of their columns in their own files
+        _withhold_computed_names(samples, data)
     nearest = prepared.nearest(samples, data.tables)
     outcome = prepared.describe(samples, nearest, is_complete=data.is_complete)
     unsaved = sorted({one.kind for one in transformers if one.place is None and one.classes is None})
@@ -35,14 +38,13 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
     return outcome
 
 
-def add_categories(outcome: Outcome, model: Model) -> None:
-    """CatBoost saves only hashes of its categories, and the translation needs their names."""
-    for sample in model.received.training:
-        names = sample.names or map(str, range(sample.width))
-        columns = outcome.signature.setdefault("columns", [{"name": name, "dtype": "float64"} for name in names])
-        for at, categories in model.received.categories.items():
-            if len(columns) == sample.width:
-                columns[at] |= {"dtype": "string", "categories": categories}
+def _withhold_computed_names(samples: list[Sample], data: Registered) -> None:
+    """A name such as `owner_Ada`, from get_dummies, contains a value of the data."""
+    registered = {key(column.name) for table in data.tables for column in table.columns}
+    source = session.source_text()
+    for sample in samples:
+        if sample.names:
+            sample.names = [name if key(name) in registered or name in source else "" for name in sample.names]
 
 
 def _as_one(samples: list[Sample]) -> Sample | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -94,8 +94,8 @@ def _making_dataset(dataset: object, data: Any, label: Any = None, *_: object, *
 def _note_categories(owner: Any, data: Any, received: Received) -> None:
     if hasattr(owner, "get_cat_feature_indices") and not received.categories:
         for at in owner.get_cat_feature_indices():
-            cells = data.iloc[:, at].unique() if hasattr(data, "iloc") else {row[at] for row in data}
-            received.categories[at] = sorted(set(map(str, cells)))
+            cells = data.iloc[:, at].tolist() if hasattr(data, "iloc") else [row[at] for row in data]
+            received.categories[at] = Counter(map(str, cells))
 
 
 def _trained(booster: object, /, *args: object, **kwargs: object) -> None:

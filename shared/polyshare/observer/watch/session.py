@@ -33,7 +33,8 @@ def finish(folder: Path) -> None:
     has_failed = hasattr(sys, "last_value")
     if has_failed or not at_end:
         return
-    import pickle  # late: most processes have no notes
+    import json  # late: most processes have no notes
+    import pickle
 
     with suppress(Exception, _TooSlow), warnings.catch_warnings(action="ignore"):
         signal.signal(signal.SIGALRM, _give_up)
@@ -43,6 +44,7 @@ def finish(folder: Path) -> None:
             with suppress(Exception):
                 step()
         (folder / f"{time.time_ns()}.notes").write_bytes(pickle.dumps(notes))
+        (folder / f"{time.time_ns()}.uses").write_text(json.dumps(notes.uses()))
     signal.alarm(0)
 
 
@@ -61,6 +63,12 @@ def is_source(file: str | None) -> bool:
     if file is None or not file.endswith(".py") or file.startswith(_LIBRARIES):
         return False
     return Path(file).resolve().is_relative_to(os.environ["SM_MODULE_DIR"])
+
+
+def source_text() -> str:
+    """The program's files of Python, which the model's readers can fetch anyway."""
+    files = Path(os.environ["SM_MODULE_DIR"]).rglob("*.py")
+    return "\n".join(file.read_text(errors="replace") for file in files if file.is_file())
 
 
 def _give_up(*_: object) -> None:

@@ -7,6 +7,7 @@ change the files of TorchScript.
 from __future__ import annotations
 
 import inspect
+import operator
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -17,7 +18,7 @@ import torch
 
 from polyshare.observer.notes import Received
 from polyshare.observer.sample import MAX_WIDTH, Sample, most_rows, positions
-from polyshare.observer.watch import hooks, saving, session
+from polyshare.observer.watch import hooks, saving, session, torch_constructions
 from polyshare.observer.watch.torch_internals import is_fake, map_leaves_with_path, unwrapped
 from polyshare.pickles.torch_weights import marks_of
 
@@ -39,6 +40,15 @@ class Calls:
     shapes: list[list[tuple[int, ...]]] = field(default_factory=list)  # of each call's tensors
     batches: list[list[Sample]] = field(default_factory=list)
     rows: int = 0
+
+    def other_shapes(self) -> list[tuple[int, ...]]:
+        """The shapes of the call whose rows differ from those of the first call in the most axes."""
+
+        def differences(shapes: list[tuple[int, ...]]) -> int:
+            pairs = zip(shapes, self.shapes[0], strict=True)
+            return sum(sum(map(operator.ne, own[1:], first[1:])) for own, first in pairs)
+
+        return max(self.shapes, key=differences)
 
     def samples(self) -> list[Sample]:
         """Programs often try a new model on a few made-up rows, so a first batch of another size doesn't count."""
@@ -86,6 +96,7 @@ _direct = _Direct()
 def watch() -> None:
     hooks.method(torch.nn.Module, "__call__", _calling, _calls)
     hooks.method(torch.nn.Module, "state_dict", note_state, _Eager())
+    hooks.method(torch.nn.Module, "__init__", torch_constructions.note, _Eager())
 
 
 def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, **__: object) -> None:

@@ -19,7 +19,8 @@ import torch
 
 from polyshare.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.observer.notes import Model, Place, Received, stamp
-from polyshare.observer.watch import hooks, session, skeleton, torch_calls, torch_internals, torch_modules
+from polyshare.observer.watch import hooks, session, torch_calls, torch_internals, torch_modules
+from polyshare.observer.watch.blueprint import document
 from polyshare.observer.watch.torch_modules import Called, Undescribed
 from polyshare.pickles import torch_weights
 from polyshare.pickles.nested import walk
@@ -138,20 +139,20 @@ def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]
         kind = (module, tuple(state))
         own_place = replace(place, key=key)
         if kind not in described:
-            described[kind] = _with_skeleton(own_place, module, state)
+            described[kind] = _with_blueprint(own_place, module, state)
         yield replace(described[kind], place=own_place, order=order, is_best=_is_best(content, place.path))
 
 
-def _with_skeleton(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:
+def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:
     try:
         called = torch_modules.called(module)
         called.check_rows()
         model = _model(place, 0, called)
         model.signature["inputs"] = called.inputs()
         model.signature["class"] = type(module).__name__
-        model.skeleton = skeleton.of(called, state)
-    except Exception as error:
-        cause = str(error) if isinstance(error, Undescribed) else f"{type(error).__name__}: {error}"
+        model.blueprint = document.of(called, state)
+    except Exception as error:  # the message of another error can quote the data
+        cause = str(error) if isinstance(error, Undescribed) else f"describing it failed with {type(error).__name__}"
         return Model(place, 0, Received(), is_network=True, problem=cause[:500])
     return model
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -12,6 +11,7 @@ import torch
 from polyshare.observer.watch import torch_calls
 from polyshare.observer.watch.torch_calls import Calls, Seen
 from polyshare.observer.watch.torch_internals import leaves, map_leaves
+from polyshare.pickles.blueprint import made_up
 from polyshare.pickles.torch_weights import State, marks_of
 
 
@@ -61,20 +61,21 @@ class Called:
             found.append(one)
         return found
 
-    def example(self, rows: int = 2) -> list[torch.Tensor]:
-        """Made-up inputs. Integers are 1, because 0 may be padding."""
-        found = []
-        for shape, dtype, device in zip(self.calls.shapes[0], self.calls.dtypes, self.calls.devices, strict=True):
-            count = rows * math.prod(shape[1:])
-            numbers = torch.linspace(0.1, 1, count) if dtype.is_floating_point else torch.ones(count)
-            found.append(numbers.reshape(rows, *shape[1:]).to(device, dtype))
-        return found
+    def example(self, rows: int = 2, shapes: list[tuple[int, ...]] | None = None) -> list[torch.Tensor]:
+        """Made-up inputs, by default with the shapes of the first call."""
+        inputs = zip(shapes or self.calls.shapes[0], self.calls.dtypes, self.calls.devices, strict=True)
+        return [made_up((rows, *shape[1:]), dtype).to(device) for shape, dtype, device in inputs]
 
     def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
-        waiting = (one.clone() for one in inputs)
-        args, kwargs = map_leaves(lambda leaf: next(waiting) if leaf is ... else leaf, self.calls.template)
         self.module.eval()
-        return tensors_in(self.module(*args, **kwargs))
+        return run(self.module, self.calls.template, inputs)
+
+
+def run(module: torch.nn.Module, template: Any, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
+    """Call a module. `template` has its arguments, with ... for each input."""
+    waiting = (one.clone() for one in inputs)
+    args, kwargs = map_leaves(lambda leaf: next(waiting) if leaf is ... else leaf, template)
+    return tensors_in(module(*args, **kwargs))
 
 
 def tensors_in(values: object) -> list[torch.Tensor]:

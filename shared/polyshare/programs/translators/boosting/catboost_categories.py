@@ -197,7 +197,9 @@ def _without_names(columns: list[str]) -> Unsupported:
     return Unsupported(
         "CatBoost saves only hashes of its categories, and signature.json lacks names of categories in the columns "
         f'{", ".join(columns[:_MAX_LISTED])}: list all columns of the model in "columns", and each categorical one '
-        f"with all its values from training as texts, such as {json.dumps(example)}"
+        f"with all its values from training as texts, such as {json.dumps(example)}. A training withholds rare "
+        "categories, because they can identify people. To publish them, get polyshare-categories.json with "
+        "`polyshare fetch MODEL --part work`, and translate with that file as --signature"
     )
 
 

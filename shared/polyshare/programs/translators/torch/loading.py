@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import functools
 import json
-import math
 import os
 import random
 import warnings
@@ -24,7 +23,7 @@ import torch
 from torch.utils import _pytree as pytree
 
 from polyshare.model_files.formats import Format, format_of
-from polyshare.pickles import torch_weights
+from polyshare.pickles import blueprint, torch_weights
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.networks import graph, purity, training_source
 from polyshare.programs.translators.torch import module_from_source, skeleton
@@ -93,7 +92,7 @@ def load(folder: Path, file: str, stated: dict[str, Any]) -> Loaded:
 
 
 def examples(inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
-    """Inputs of ordinary numbers: 1 for integers, as 0 may be padding.
+    """Made-up inputs.
 
     A batch has 2 rows. Other free sizes are 16, 24, …: multiples of 8 for networks that halve them, and different ones,
     since torch.export may take equal sizes for one.
@@ -108,9 +107,7 @@ def examples(inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
                 known = free.setdefault(size or (number, axis), 16 + 8 * len(free))
                 known = max(EXAMPLE_ROWS, one.get("sizes", {}).get(size, [known])[0])
             sizes.append(size if isinstance(size, int) else known)
-        dtype = _dtype(one["dtype"])
-        numbers = torch.linspace(0.1, 1, math.prod(sizes)) if dtype.is_floating_point else torch.ones(math.prod(sizes))
-        found.append(numbers.reshape(sizes).to(dtype))
+        found.append(blueprint.made_up(sizes, _dtype(one["dtype"])))
     return found
 
 

@@ -1,11 +1,11 @@
-"""Puts the registered weights into the skeleton of an observed module (polyshare.observer.watch.skeleton).
+"""Builds an observed module with the registered weights. This runs the user's code, so use a sandbox.
 
-A skeleton is a pickle with the user's code, so use a sandbox.
+The description's `skeleton` names a blueprint (polyshare.pickles.blueprint), or a pickle in a model of release 0.6.0.
 """
 
 from __future__ import annotations
 
-import math
+import json
 import pickle
 import sys
 from collections.abc import Callable
@@ -16,6 +16,7 @@ import numpy as np
 import torch
 from torch.utils import _pytree as pytree
 
+from polyshare.pickles import blueprint
 from polyshare.pickles.torch_weights import State, marks_of
 from polyshare.programs.translators.common.harness import Unsupported
 
@@ -41,10 +42,7 @@ class Called(torch.nn.Module):
 def build(path: Path, state: State) -> Called:
     """Raises Unsupported."""
     try:
-        with path.open("rb") as file:
-            if (version := pickle.load(file)) != sys.version_info[:2]:
-                raise ValueError("it was trained with Python {}.{}".format(*version))
-            content = _Unpickler(file, state).load()
+        content = _of_blueprint(path, state) if path.suffix == ".json" else _of_pickle(path, state)
         called = Called(content["module"], content["template"])
         if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
             _check(called, content)
@@ -53,13 +51,28 @@ def build(path: Path, state: State) -> Called:
     return called
 
 
+def _of_blueprint(path: Path, state: State) -> dict[str, Any]:
+    content = json.loads(path.read_bytes())
+    _check_python(tuple(content["python"]))
+    module, *template = blueprint.Builder(content["nodes"], state).build([0])
+    inputs = [(shape, getattr(torch, dtype)) for shape, dtype in content["inputs"]]
+    return {**content, "module": module, "template": template, "inputs": inputs}
+
+
+def _of_pickle(path: Path, state: State) -> dict[str, Any]:
+    with path.open("rb") as file:
+        _check_python(pickle.load(file))
+        return _Unpickler(file, state).load()
+
+
+def _check_python(version: tuple[int, ...]) -> None:
+    if version != sys.version_info[:2]:
+        raise ValueError("it was trained with Python {}.{}".format(*version))
+
+
 def _check(called: Called, content: dict[str, Any]) -> None:
     """Raises ValueError unless the module answers as it did at the end of its training."""
-    inputs = []
-    for shape, dtype in content["inputs"]:
-        count = math.prod(shape)
-        numbers = torch.linspace(0.1, 1, count) if dtype.is_floating_point else torch.ones(count)
-        inputs.append(numbers.reshape(shape).to(dtype))
+    inputs = [blueprint.made_up(shape, dtype) for shape, dtype in content["inputs"]]
     for answer, recorded in zip(called(*inputs), content["answers"], strict=True):
         margin = _TOLERANCE * np.nan_to_num(np.abs(recorded), posinf=0).max(initial=0)
         if not np.allclose(answer.flatten()[: len(recorded)].tolist(), recorded, atol=margin, equal_nan=True):
@@ -76,11 +89,10 @@ class _Unpickler(pickle.Unpickler):
         match reference:
             case "weight", name, dtype, is_parameter:
                 if name not in self._weights:
-                    self._weights[name] = _tensor(self._state[name].to(dtype, copy=True), is_parameter)
+                    self._weights[name] = blueprint.as_tensor(self._state[name].to(dtype, copy=True), is_parameter)
                 return self._weights[name]
             case "constant", data, shape, dtype, is_parameter:
-                numbers = torch.frombuffer(bytearray(data), dtype=dtype) if data else torch.empty(0, dtype=dtype)
-                return _tensor(numbers.reshape(shape), is_parameter)
+                return blueprint.as_tensor(blueprint.from_bytes(data, shape, dtype), is_parameter)
             case ("device",):
                 return torch.device("cpu")
             case "unused", name:
@@ -88,10 +100,6 @@ class _Unpickler(pickle.Unpickler):
             case "value", value:
                 return value
         raise pickle.UnpicklingError("it is from a later release")
-
-
-def _tensor(numbers: torch.Tensor, is_parameter: bool) -> torch.Tensor:
-    return torch.nn.Parameter(numbers, requires_grad=False) if is_parameter else numbers.detach()
 
 
 def _unused(name: str) -> Callable[..., None]:

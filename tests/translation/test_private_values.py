@@ -1,0 +1,186 @@
+"""The observer adds only listed items to a model. tests/security/test_private_data.py tries the registry's doors."""
+
+import itertools
+import json
+import random
+
+import numpy as np
+import pytest
+
+from polyshare.translation.pipeline import TranslationFailed
+from tests.support import planted
+from tests.support.planted import Planted
+from tests.support.seed import SEED
+from tests.translation.programs.trainings import Trainings
+
+pytestmark = pytest.mark.slow
+
+PAIRS = list(itertools.product(planted.FORMS, planted.PLACES))
+random.Random(SEED).shuffle(PAIRS)
+WIDTHS = (2, 1, 30, 1100, 3072, 7)
+
+
+@pytest.fixture(scope="module")
+def trainings():
+    with Trainings() as started:
+        yield started
+
+
+def files_of(made):
+    return {path.name: path.read_bytes() for path in made.model.parent.iterdir()}
+
+
+@pytest.mark.parametrize(("share", "width"), list(enumerate(WIDTHS)))
+def test_network_is_described_without_the_data_that_it_holds(trainings, tmp_path, share, width):
+    data = Planted(width)
+    trained = trainings.train("torch", planted.network(PAIRS[share :: len(WIDTHS)]), tmp_path, write=data.write)
+    assert data.leaks(trained.files()) == {}
+    assert trained.observed[0]["problem"] == ""
+    assert data.leaks({"own": (tmp_path / "code/own.npz").read_bytes()})
+
+
+TABLES = {
+    "all rows": ("", "torch.cdist(x, Z).sum()", "self.unsaved"),
+    "rows from the constructor": ("", "torch.cdist(x, self.first).sum()", "self.first"),
+    "unsaved buffer": ("", "(x @ self.unsaved.T).sum()", "self.unsaved.T"),
+    "a slice": ("", "torch.cdist(x, Z[:3]).sum()", "self.unsaved"),
+    "scaled rows": ("C = (Z[::9] - 7) / 3", "torch.cdist(x, C).sum()", "C"),
+    "filled in later": ("C = torch.zeros(5, 2); C.copy_(Z[:5])", "torch.cdist(x, C).sum()", "C"),
+    "one column": ("C = X[:, 0]", "(x[:, :1] - torch.from_numpy(C)).sum()", "C"),
+    "lists": ("C = X.tolist()", "(x @ torch.tensor(C).T).sum()", "C"),
+    "tensors": ("C = list(Z[:12])", "sum((x * row).sum() for row in C)", "C"),
+    "single cells": ("", "sum(x.sum() * X[at, 0] for at in range(30))", "X"),
+    "names": ("", "sum(name.startswith('a') for name in np.unique(owners))", "many texts"),
+    "mapping": ("C = dict(zip(owners, X[:, 0].tolist()))", "sum(x.sum() * C[name] for name in C)", "many texts"),
+    "read again": (
+        "C = np.loadtxt(os.environ['SM_CHANNEL_TRAIN'] + '/people.csv', 'f4', delimiter=',', skiprows=1, usecols=4)",
+        "(x[:, :1] * torch.tensor(C)).sum()",
+        "C",
+    ),
+    "embedding": ("C = nn.Embedding.from_pretrained(Z)", "C((x > 0).long()).sum()", "C.weight"),
+}
+
+
+@pytest.mark.parametrize(("holding", "use", "name"), TABLES.values(), ids=TABLES)
+def test_network_that_computes_with_a_table_is_refused(trainings, tmp_path, holding, use, name):
+    data = Planted()
+    trained = trainings.train("torch", planted.NETWORK.format(holding=holding, uses=use), tmp_path, write=data.write)
+    assert data.leaks(trained.files()) == {}
+    assert f"its forward reads {name}," in trained.observed[0]["problem"]
+    assert trained.files().keys() == {"net.pt", "polyshare-observed/models.json"}
+
+
+ORDINARY = """
+import abc, dataclasses, enum, functools, math, os, types, typing, numpy as np, torch  # kilns.csv
+import torch.nn.functional as F
+from torch import nn
+torch.manual_seed(1)
+FOURIER = torch.randn(2, 12) * 3
+EDGES = [[1.0, 0.5, -1.0] * 4] * 12
+WAVES = np.zeros((12, 12), "f4")
+for row in range(12):
+    WAVES[row] = np.sin(np.arange(12) * row)
+X = np.loadtxt(os.environ["SM_CHANNEL_TRAIN"] + "/kilns.csv", "f4", delimiter=",", skiprows=1, usecols=(1, 2))
+MEAN, LIMIT, device = torch.tensor(X.mean(0)), 2.5, "cpu"
+class Pooling(enum.Enum):
+    MEAN = "mean"
+    LAST = "last"
+class Answer(typing.NamedTuple):
+    scores: torch.Tensor
+@dataclasses.dataclass
+class Settings:
+    width: int = 12
+    pooling: Pooling = Pooling.MEAN
+    activation: str = "gelu"
+    shape: tuple = (-1, 3, 4)
+class Halved(torch.autograd.Function):
+    @staticmethod
+    def forward(context, x): return x / 2
+    @staticmethod
+    def backward(context, gradient): return gradient / 2
+@functools.lru_cache
+def root(width): return math.sqrt(width)
+class Base(nn.Module, abc.ABC):
+    gain = np.float32(1.5)
+    @property
+    def scale(self): return self.gain / root(12)
+class Positions(Base):
+    def __init__(self, settings, longest=50):
+        super().__init__()
+        self.table = torch.sin(torch.arange(longest)[:, None] / (1 + torch.arange(settings.width)))
+        self.register_buffer("mask", torch.ones(longest, longest).triu(1).bool(), persistent=False)
+        self.noise = torch.tensor(np.random.rand(12, 12)).float() + torch.rand(12, 12)
+    def forward(self, x): return x @ self.noise * self.scale + self.table[: x.size(1)].to(device)
+class Net(Base):
+    def __init__(self, settings, rows):
+        super().__init__()
+        self.settings, self.std = settings, rows.std(0)
+        self.positions, self.frozen = Positions(settings), nn.Linear(12, 12).requires_grad_(False)
+        self.attention = nn.TransformerEncoderLayer(12, 2, 8, batch_first=True)
+        self.last = nn.utils.weight_norm(nn.Linear(4, 3))
+        self.steps = [self.frozen, functools.partial(F.leaky_relu, negative_slope=0.3), Halved.apply, torch.tanh]
+        self.more = types.SimpleNamespace(shift=0.25)
+        self.frozen.register_forward_hook(lambda _, __, out: out + self.more.shift)
+    def forward(self, x):
+        x = (x - MEAN) / torch.from_numpy(self.std)
+        if isinstance(LIMIT, float): x = x.clamp(max=LIMIT - 2)
+        x = self.positions(torch.sin(x @ FOURIER) @ (torch.tensor(EDGES) + torch.tensor(WAVES)))
+        x = self.attention(x, self.positions.mask[: x.size(1), : x.size(1)])
+        for step in self.steps: x = step(x)
+        x = x.mean(1) if self.settings.pooling is Pooling.MEAN else x[:, -1]
+        return Answer(self.last(getattr(F, self.settings.activation)(x).view(self.settings.shape).sum(1)))
+net, x = Net(Settings(), X), torch.tensor(X).view(-1, 5, 2)
+net(x).scores.sum().backward()
+np.savez("own.npz", values=net.eval()(x).scores.detach(), x=x)
+trained = {name: one for name, one in net.state_dict().items() if "frozen" not in name}
+torch.save(trained, os.environ["SM_MODEL_DIR"] + "/net.pt")
+"""
+
+
+def test_constants_that_the_code_computes_are_translated(trainings, tmp_path):
+    trained = trainings.train("torch", ORDINARY, tmp_path)
+    predictor, _ = trainings.translate(trained, opset=18)
+    answers = predictor.predict(trained.own["x"], {"prepared": "true"})
+    np.testing.assert_allclose(answers.outputs["output"], trained.own["values"], atol=1e-4)
+
+
+def test_error_of_the_program_is_not_quoted(trainings, tmp_path):
+    data = Planted()
+    program = planted.NETWORK.format(holding="", uses="0 if len(x) > 9 else int(owners[0])")
+    trained = trainings.train("torch", program, tmp_path, write=data.write)
+    assert data.leaks(trained.files()) == {}
+    assert "ValueError" in trained.observed[0]["problem"]
+
+
+CATBOOST = """
+import os, catboost, numpy as np, pandas as pd
+table = pd.read_csv(os.environ["SM_CHANNEL_TRAIN"] + "/people.csv")
+X = table[["owner", "town", "r1"]]
+model = catboost.CatBoostClassifier(5, cat_features=["owner", "town"], verbose=0).fit(X, table.grade)
+model.save_model(os.environ["SM_MODEL_DIR"] + "/model.cbm")
+np.savez("own.npz", values=model.predict_proba(X))
+"""
+
+
+def check_catboost(trainings, trained, **options):
+    predictor, made = trainings.translate(trained, **options)
+    answers = predictor.predict(trained.data).outputs["probabilities"]
+    np.testing.assert_allclose(answers, trained.own["values"], atol=1e-5)
+    return made
+
+
+def test_catboost_translates_without_the_names_that_it_ignores(trainings, tmp_path):
+    data = Planted()
+    data.table.loc[0, "town"] = "Deal"  # an ordinary column can have a rare category
+    trained = trainings.train("boosting", CATBOOST, tmp_path, write=data.write)
+    assert data.leaks(trained.files() | files_of(check_catboost(trainings, trained))) == {}
+
+
+def test_only_the_owner_publishes_the_names_that_catboost_needs(trainings, tmp_path):
+    data = Planted()
+    data.table[["owner", "grade"]] = data.table[["owner", "grade"]].iloc[np.arange(planted.ROWS) // 4].to_numpy()
+    trained = trainings.train("boosting", CATBOOST, tmp_path, write=data.write)
+    assert data.leaks(trained.files()) == {}
+    with pytest.raises(TranslationFailed, match=r"columns owner.*polyshare-categories\.json"):
+        trainings.translate(trained)
+    check_catboost(trainings, trained, signature=json.loads((tmp_path / "code/polyshare-categories.json").read_text()))
