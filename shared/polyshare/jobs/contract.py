@@ -22,7 +22,7 @@ from polyshare.domain.program import DEFAULT_PROGRAM
 from polyshare.errors import Invalid
 from polyshare.jobs import validation_channel
 from polyshare.jobs.launcher import install, plan, repeatable
-from polyshare.sandbox import gpus
+from polyshare.sandbox import definitions, gpus, sources
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
@@ -32,7 +32,11 @@ MODEL, OUTPUT_DATA, CHECKPOINTS = f"{ROOT}/model", f"{ROOT}/output/data", f"{ROO
 GRACE_SECONDS = 30  # between SIGTERM and the kill
 _GKE_DRIVER = "/usr/local/nvidia/lib64"
 _LAUNCHER = "/opt/polyshare/launcher"
-_LAUNCH = "import runpy, sys; sys.path.append('/opt/polyshare'); runpy.run_module('launcher', run_name='__main__')"
+_LAUNCH = (
+    f"import runpy, sys; sys.path[:0] = ['/opt/polyshare', '{_LAUNCHER}/library']; "
+    "runpy.run_module('launcher', run_name='__main__')"
+)
+_OBSERVER = ("polyshare.observer", "polyshare.data", "polyshare.pickles")
 _CHANNEL = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _LONGEST_VARIABLE = 100_000  # bytes; the limit of Linux is 128 KiB
 
@@ -90,6 +94,12 @@ class JobFolders:
         (self.work / "launcher").mkdir(exist_ok=True)
         for file in Path(install.__file__).parent.glob("*.py"):  # on a cluster, a run can mount only the job's folders
             shutil.copyfile(file, self.work / "launcher" / file.name)
+        self.supply("polyshare.model_files")
+
+    def supply(self, package: str) -> None:
+        """Copy a package of this release's library to the launcher."""
+        texts = {path: data.decode() for path, data in definitions.library_files(package).items()}
+        sources.write(texts | {"polyshare/__init__.py": ""}, self.work / "launcher" / "library")
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,10 +203,21 @@ def _of_source(run: Run, layout: JobFolders, invocation: Invocation) -> Run:
     program = invocation.program or DEFAULT_PROGRAM
     if invocation.revision == 2:
         return _launched(run, layout, "source", program)
-    library = f"{PROGRAMS}/polyshare" if invocation.observe else None
-    planned = plan.Plan(program, list(invocation.arguments), library, run.limits.wall_seconds, run.limits.memory_bytes)
+    library = _observer(run.environment, layout, invocation.revision) if invocation.observe else None
+    arguments = list(invocation.arguments)
+    limits = run.limits
+    planned = plan.Plan(program, arguments, library, limits.wall_seconds, limits.memory_bytes, invocation.revision)
     planned.write(layout.work / "launcher" / plan.FILE)
     return _launched(run, layout, "plan", f"{_LAUNCHER}/{plan.FILE}")
+
+
+def _observer(environment: Prepared, layout: JobFolders, revision: int) -> str:
+    """The library with the observer. That of release 0.6.0 can publish data, so a new training never runs it."""
+    if revision == 3 or "0.6.0" not in sources.releases_with(environment.reference):
+        return f"{PROGRAMS}/polyshare"
+    for package in _OBSERVER:
+        layout.supply(package)
+    return f"{_LAUNCHER}/library/polyshare"
 
 
 def _launched(run: Run, layout: JobFolders, *arguments: str) -> Run:

@@ -14,7 +14,7 @@ import shutil
 import stat
 import unicodedata
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -63,13 +63,19 @@ class Survey:
 
 
 def survey(
-    folder: Path, inside: str = UNMOUNTED, prefix: str = "", *, most_files: int = MOST_FILES, most_bytes: int
+    folder: Path,
+    inside: str = UNMOUNTED,
+    prefix: str = "",
+    *,
+    most_files: int = MOST_FILES,
+    most_bytes: int,
+    only: Container[str] | None = None,
 ) -> Survey:
     """Find the files below a folder that can be published within the limits, under paths that start with `prefix`.
 
-    `inside` is the folder's path in the sandbox, to which absolute links refer.
+    `inside` is the folder's path in the sandbox, to which absolute links refer. `only` selects files by their paths.
     """
-    walk = _Walk(most_files)
+    walk = _Walk(most_files, only)
     walk.enter(str(folder), None, "", prefix, 0)
     found = Survey(problems=walk.problems)
     regular = _without_foreign_hard_links(walk, found)
@@ -152,6 +158,7 @@ class _Walk:
     """Lists the regular files and the symbolic links of a folder."""
 
     most_files: int
+    only: Container[str] | None
     files: list[OutputFile] = field(default_factory=list)
     hard_links: dict[tuple[int, int, int], int] = field(default_factory=dict)  # by identity
     links: list[_Link] = field(default_factory=list)
@@ -179,6 +186,9 @@ class _Walk:
             original, path = on_disk + name, portable[name]
             if self.is_full:
                 return
+            is_unselected = self.only is not None and original not in self.only
+            if is_unselected and not stat.S_ISDIR(status.st_mode):
+                continue
             if stat.S_ISLNK(status.st_mode):
                 if len(self.links) < self.most_files:
                     self.links.append(_Link(path, original, os.readlink(name, dir_fd=fd)))

@@ -83,7 +83,7 @@ class RunRecord:
         if self.resumed_from == LOST_ATTEMPT:  # `reproduce` of every release calls other bytes no proof then
             internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
         if self.contract >= 3 or self.arguments or self.seed is not None:
-            internal["class"][CONTRACT] = str(self.contract)
+            internal["class"][CONTRACT] = contract_class(self.contract)
         external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
         if self.arguments:
             external["arguments"] = list(self.arguments)
@@ -167,3 +167,8 @@ def _descriptor(entry: Entry) -> dict[str, Any]:
 
 def _time(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
+
+
+def contract_class(revision: int) -> str:
+    """A revision in a machine's class. Release 0.6.0 takes any bare number for its own, and would accuse a training."""
+    return str(revision) if revision <= 3 else f"revision {revision}"

@@ -5,17 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from polyshare.domain import decoding
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT
 from polyshare.domain.selection import few
 from polyshare.jobs import contract, outputs
 from polyshare.jobs.contract import JobFolders
+from polyshare.jobs.launcher.plan import WORK_LIST
 from polyshare.jobs.outputs import Survey
 
 CHECKPOINTS = (SAVED_CHECKPOINTS,)
 BESIDE_A_MODEL = (SAVED_CHECKPOINTS, SAVED_OUTPUT)
 EVERYTHING = (SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT)  # the most valuable first
 NO_MODEL = f"the training wrote no file to {contract.MODEL}"
+_MAX_LIST = 32 * 1024**2  # bytes
 
 
 def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterator[tuple[Path, Survey]]:
@@ -32,6 +35,15 @@ def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterat
         most_files -= len(found.files)
         most_bytes -= sum(output.size for output in found.files)
         yield folder, found
+
+
+def work(layout: JobFolders, prefix: str, most_bytes: int) -> Survey:
+    """The files that the program left in its working folder, as the launcher has listed them."""
+    try:
+        paths = decoding.decode(outputs.read_small(layout.output, WORK_LIST, _MAX_LIST) or b"[]", set[str])
+    except ValueError:
+        return Survey(problems=["their list is too long"])
+    return outputs.survey(layout.code, prefix=prefix, most_bytes=most_bytes, only=paths) if paths else Survey()
 
 
 def warnings(found: Survey) -> list[str]:

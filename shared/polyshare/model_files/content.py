@@ -14,7 +14,6 @@ from typing import IO, Any, cast
 HEAD = 256 * 1024
 ZIP = b"PK\x03\x04"
 _MAX_DICTIONARY = 128 * 1024 * 1024  # of xz
-_BZIP2_BLOCK = 1024 * 1024  # it can only be decompressed whole
 _TAIL = 1024 * 1024
 # The errors for a corrupt file, or for a missing member of an archive.
 BROKEN = (OSError, ValueError, KeyError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
@@ -71,8 +70,11 @@ def _is_archive(path: Path) -> bool:
 
 def unpacked_head(path: Path, size: int = HEAD) -> bytes:
     """As `head`, after decompression. Empty if the file is corrupt."""
+    if not is_file(path):
+        return b""
     try:
-        return unpacked(io.BytesIO(head(path, _BZIP2_BLOCK))).read(size)
+        with path.open("rb") as file:
+            return unpacked(file).read(size)
     except BROKEN:
         return b""
 

@@ -62,19 +62,21 @@ _BY_MEMBER = {  # of a zip archive; the first match decides
     "schema.json": Format.SKOPS,
 }
 _PICKLE = re.compile(rb"\x80[\x02-\x05]")  # the opcode PROTO, and its version
-_GRAPH = 7  # a field of onnx.ModelProto
+_START_BYTES = 1024
+_IR_VERSION = b"\x08"  # the tag of the first field of onnx.ModelProto
+_GRAPH = 7  # another field
 _BEFORE_GRAPH = {2, 3, 4, 6, 8, 14}  # its strings and messages; 5 is a number
 
 
 def format_of(path: Path) -> Format | None:
     """The format of a regular file; None for other formats, and for folders and links."""
-    head = content.head(path)
+    head = content.head(path, _START_BYTES)
     if head.startswith(content.ZIP):
         return _of_archive(content.members(path))
     for start, found in _BY_START.items():
         if re.match(start, head, re.DOTALL):
             return found
-    if _is_onnx(head):
+    if head.startswith(_IR_VERSION) and _is_onnx(content.head(path)):
         return Format.ONNX
     return Format.PICKLE if _PICKLE.match(content.unpacked_head(path, 2)) else None
 
@@ -88,7 +90,7 @@ def _of_archive(members: frozenset[str]) -> Format | None:
 
 def _is_onnx(head: bytes) -> bool:
     """Whether a file begins like a ModelProto: the IR version, then other fields, then the graph."""
-    if len(head) < 4 or head[0] != 0x08 or not 1 <= head[1] <= 64:
+    if len(head) < 4 or not 1 <= head[1] <= 64:
         return False
     at = 2
     while at < len(head):

@@ -92,7 +92,7 @@ def _listed_files(folder: Path) -> dict[str, bytes]:
         return _listed_files(folder.with_name(contents["same_as"]))
     found: dict[str, bytes] = {}
     for package in (*contents["packages"], *_FOR_ENTRY):
-        found |= _library_files(package)
+        found |= library_files(package)
     for module in contents["top_level"]:
         short_name = module.rpartition(".")[2]
         found[f"{short_name}.py"] = _ENTRY.format(module=module).encode()
@@ -104,7 +104,7 @@ def _root() -> Path:
     return packaged if packaged.is_dir() else packaged.parents[1] / "environments"
 
 
-def _library_files(name: str) -> dict[str, bytes]:
+def library_files(name: str) -> dict[str, bytes]:
     """The files of a package or a module of the library, and the `__init__.py` of each package between the two."""
     library = Path(str(importlib.resources.files("polyshare")))
     place = library.parent.joinpath(*name.split("."))

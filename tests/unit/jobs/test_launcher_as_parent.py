@@ -1,17 +1,17 @@
-"""In revision 3 of the contract, the launcher waits for the program, and then completes the model."""
+"""Since revision 3 of the contract, the launcher waits for the program, and then completes the model."""
 
 import os
 import shutil
 import subprocess
 import sys
 import zipfile
-from pathlib import Path
 
 import pytest
 
-from polyshare.jobs import launcher
+from polyshare.domain.job_request import CONTRACT_REVISION
+from polyshare.jobs import contract
 from polyshare.jobs.launcher.arguments import WARNING
-from polyshare.jobs.launcher.plan import Plan
+from polyshare.jobs.launcher.plan import WORK_LIST, Plan
 from polyshare.sandbox.supervision.processes import sigterm_handlers, terminate
 from tests.support.parcels import write
 
@@ -20,20 +20,21 @@ def save(path, data=b'1'):
     pathlib.Path(path).parent.mkdir(parents=True, exist_ok=True)
     pathlib.Path(path).write_bytes(data)
 """
+LAUNCH = "import runpy, sys; sys.path.append('launcher/library'); runpy.run_module('launcher', run_name='__main__')"
 FOREST = b"\x80\x04\x8c\x18sklearn.ensemble._forest"
 
 
-def start(root, program, *, observer=None, seconds=60):
+def start(root, program, *, observer=None, seconds=60, revision=CONTRACT_REVISION):
     write(root, {"code/train.py": SAVE + program, "code/pretrained_model.pt": "0"})
     write(root / "programs/polyshare/observer", observer or {})
     (root / "model").mkdir()
     library = str(root / "programs/polyshare") if observer else None
-    Plan("train.py", [], library, seconds, 200 * 1024**2).write(root / "plan")
+    Plan("train.py", [], library, seconds, 200 * 1024**2, revision).write(root / "plan")
     folders = {"SM_MODULE_DIR": root / "code", "SM_MODEL_DIR": root / "model", "SM_INPUT_DIR": root}
     variables = {"HOME": root, "SM_OUTPUT_DIR": root, "SM_HPS": "{}", **folders}
-    (root / "launcher").symlink_to(Path(launcher.__file__).parent)
+    contract.JobFolders(root).make()
     python = os.path.realpath(sys.executable)  # outside the virtual environment, which has the real polyshare
-    command = [python, "-m", "launcher", "plan", root / "plan"]
+    command = [python, "-c", LAUNCH, "plan", root / "plan"]
     return subprocess.Popen(command, env=variables, cwd=root, stdout=subprocess.PIPE, text=True)
 
 
@@ -60,7 +61,7 @@ def test_program_gets_sigterm_once(tmp_path, receivers):
         assert process.wait(30) == 41
 
 
-def test_model_is_kept_without_data_and_logs(tmp_path):
+def test_revision_3_still_chooses_by_names(tmp_path):
     write(tmp_path, {"data/train/weights.txt": "71 kg"})
     with zipfile.ZipFile(tmp_path / "data/train/all.zip", "w") as archive:
         archive.writestr("all/states.json", "[]")
@@ -80,9 +81,16 @@ save('data/rf.pkl', {FOREST}); save('model_frame.pkl', b'\\x80\\x04pandas.core.f
 shutil.copy('../data/train/weights.txt', '.'); shutil.unpack_archive('../data/train/all.zip')
 os.symlink('../data', 'linked'); os.utime('data/rf.pkl', (2**32, 2**32))
 """
-    assert model_of(tmp_path, program) == {*kept, "data/rf.pkl"}
+    assert model_of(tmp_path, program, revision=3) == {*kept, "data/rf.pkl"}
     assert (tmp_path / "model/data/rf.pkl").stat().st_mtime == 2**32
-    assert "left out: X_train.npy" in (tmp_path / WARNING).read_text()
+
+
+def test_rest_is_listed_without_the_source_and_copies_of_inputs(tmp_path):
+    write(tmp_path, {"data/train/weights.txt": "71 kg"})
+    program = f"save('rf.pkl', {FOREST}); save('by/ada.csv'); shutil.copy('../data/train/weights.txt', 'copy')"
+    log, _ = start(tmp_path, program).communicate(timeout=30)
+    assert (tmp_path / WORK_LIST).read_text() == '["by/ada.csv"]'
+    assert "ada" not in log + (tmp_path / WARNING).read_text()
 
 
 @pytest.mark.parametrize(

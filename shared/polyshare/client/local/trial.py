@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """The outcome of a trial. Its folder has run.log, and the files in `model`, `output` and `checkpoints`."""
+    """The outcome of a trial. Its folder has run.log, and files in `model`, `output`, `checkpoints` and `work`."""
 
     folder: Path
     succeeded: bool
@@ -218,4 +218,6 @@ def _copy_outputs(job: LocalJob, limits: Limits, target: Path) -> list[str]:
         warnings += saved.warnings(found)
         for output in found.files:
             outputs.copy(folder, output, target / output.path.removeprefix(SAVED))
+    for output in saved.work(job.layout, "work/", limits.disk_bytes).files:
+        outputs.copy(job.layout.code, output, target / output.path)
     return warnings

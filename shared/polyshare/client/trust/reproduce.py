@@ -18,7 +18,8 @@ from polyshare.client.repetition.same_model import Comparison
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, TrainingRequest, trained_by
 from polyshare.errors import Erased, Invalid, NotFound
 from polyshare.hardware import conform
-from polyshare.jobs.record import CONTRACT, MACHINE_CORES, START
+from polyshare.jobs.contract import Invocation
+from polyshare.jobs.record import CONTRACT, MACHINE_CORES, START, contract_class
 from polyshare.sandbox.environment import machine_class
 from polyshare.translation.options import ConversionOptions
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH, SAME_MODEL, Reproduced
@@ -112,7 +113,7 @@ def _other_conditions(recorded: Recorded, repeated: Repeated, machine: Mapping[s
     """By property, how the first run's conditions differ from the repetition's."""
     first = {START: RECORDED_START, **recorded.build["class"]}
     ours = {**machine, "cores": str(recorded.cores), START: repeated.start}
-    ours[CONTRACT] = str(recorded.request.get("contract", 1))
+    ours[CONTRACT] = contract_class(Invocation.of(recorded.request).revision)
     if recorded.saw_unknown_cores:
         first["cores"] = "all of a cluster's node"
     if MACHINE_CORES in recorded.build and causes.first_use("cpu_count", repeated.job.source):

@@ -2,7 +2,7 @@
 
 - `launcher python ARGUMENT…` becomes Python. With `python-packages-last`, the environment's own packages win.
 - `launcher source PROGRAM` becomes a program of the source, as in revision 2 of the contract.
-- `launcher plan FILE` runs a program of the source as its child, and then completes the model, as in revision 3.
+- `launcher plan FILE` runs a program of the source as its child, and then completes the model, since revision 3.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from . import arguments, child, install, notices, package, repeatable
-from .observation import Observation
-from .plan import Plan
+from .observation import Observation, Uses
+from .plan import WORK_LIST, Plan
 from .working_folder import WorkingFolder
 
 
@@ -36,21 +36,25 @@ def main(mode: str, *command: str) -> None:
 
 
 def _train(plan: Plan, installed: Path, started: float) -> None:
-    line = _source_command(plan.program, installed, plan.arguments, revision=3)
+    line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
     _make_repeatable(installed)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
-    working_folder = WorkingFolder(Path.cwd())
+    working_folder = WorkingFolder(Path.cwd(), Path(os.environ["SM_INPUT_DIR"], "data"), plan.revision)
     with _starting(line[0]):
         code = child.run(line)
     if code != 0:
         sys.exit(code)
     try:
-        working_folder.keep_model(Path(os.environ["SM_MODEL_DIR"]), Path(os.environ["SM_INPUT_DIR"], "data"))
+        working_folder.keep_model(Path(os.environ["SM_MODEL_DIR"]), observation.uses() if observation else Uses())
     except OSError as error:
         sys.exit(f"can't keep the model from the working folder: {error}")
     if observation is not None:
         elapsed = time.monotonic() - started
         observation.finish(plan.wall_seconds - elapsed, plan.memory_bytes)
+    try:
+        Path(os.environ["SM_OUTPUT_DIR"], WORK_LIST).write_text(json.dumps(working_folder.rest()))
+    except OSError as error:
+        notices.warn(f"the other files of the working folder can't be kept: {error.strerror}")
 
 
 def _make_repeatable(installed: Path) -> None:

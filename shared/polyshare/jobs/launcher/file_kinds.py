@@ -1,7 +1,7 @@
-"""Tells the files of a model from the data and logs that a program writes beside them.
+"""Guesses the kind of a file from its name and its first bytes.
 
-A model's readers may have no access to its dataset. So a file counts as part of a model only with evidence: its
-format, its first bytes, or its name. Nothing is loaded.
+Revision 3 of the contract chose a model's files by these guesses, and its trainings must repeat as they ran. So the
+rules here don't change. In later revisions, `selection` decides.
 """
 
 from __future__ import annotations
@@ -73,6 +73,11 @@ def kind_of(root: Path, path: PurePath) -> Kind:
     if _MODEL_FORMAT.search(name) or _is_in_model_folder(root, path):
         return Kind.MODEL
     return _by_content(root / path) or _by_name(path)
+
+
+def is_log_or_table(path: PurePath) -> bool:
+    """Whether the path alone excludes a file from a model."""
+    return bool(_LOG_PATH.search(path.as_posix()) or _DATA_FORMAT.search(path.name.lower()))
 
 
 def _is_in_model_folder(root: Path, path: PurePath) -> bool:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import mmap
 import subprocess
 import sys
 import time
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from . import install, notices
@@ -22,6 +24,14 @@ try:
 except BaseException:
     pass
 """
+
+
+@dataclass(frozen=True)
+class Uses:
+    """The files in which the program has saved its models, and the numbers of their inputs and classes."""
+
+    models: set[Path] = field(default_factory=set)
+    widths: set[int] = field(default_factory=set)
 
 
 @dataclass(frozen=True)
@@ -45,6 +55,15 @@ class Observation:
         unobserved = startup.read_text()
         install.at_startup(installed, _START.format(records=str(records)))
         return cls(records, startup, unobserved)
+
+    def uses(self) -> Uses:
+        found = Uses()
+        for file in self.records.glob("*.uses"):
+            with suppress(ValueError):  # its process was killed
+                noted = json.loads(file.read_bytes())
+                found.models.update(map(Path, noted["models"]))
+                found.widths.update(noted["widths"])
+        return found
 
     def finish(self, seconds_left: float, memory_bytes: int) -> None:
         """Run the observer's program. It is stopped before it reaches a limit of the job, which would then fail."""

@@ -1,4 +1,4 @@
-"""The launcher's instructions for a training of contract revision 3."""
+"""The launcher's instructions for a training of contract revision 3 or later."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 FILE = "plan.json"
+WORK_LIST = "polyshare-work.json"  # the launcher's answer, in the output folder: the other files that the program left
 
 
 @dataclass(frozen=True)
@@ -16,6 +17,7 @@ class Plan:
     library: str | None  # the environment's package `polyshare`; None if the training is not observed
     wall_seconds: float
     memory_bytes: int
+    revision: int
 
     def write(self, file: Path) -> None:
         file.write_text(json.dumps(asdict(self)))

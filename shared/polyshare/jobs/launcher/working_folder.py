@@ -1,68 +1,95 @@
-"""Keeps a model that a program has saved below its working folder instead of the model folder."""
+"""Keeps a model that a program has saved below its working folder instead of the model folder.
+
+The job keeps the program's other files there for the readers of the data. Their names stay out of the log.
+"""
 
 from __future__ import annotations
 
-import filecmp
+import functools
+import hashlib
+import itertools
 import os
+import re
 import shutil
 import stat
 import time
 import zipfile
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path, PurePath
 
 from . import notices
-from .file_kinds import Kind, kind_of
+from .file_kinds import Kind, is_log_or_table, kind_of
+from .observation import Uses
+from .selection import Selection
 
 _MOST_FILES = 9_900  # below jobs.outputs.MOST_FILES, because the observer adds files
 _DEEPEST = 15  # as jobs.outputs.DEEPEST
 _CLOCK_SKEW = 60  # seconds between this machine and a network volume
+_MOST_HEADERS = 100
+_LONGEST_HEADER = 1024 * 1024
+_OTHER_COLUMNS = 5  # of a table besides the inputs, such as the target and an identifier
 _PRETRAINED_MARKS = ("tokenizer_config.json", "adapter_config.json", "model.safetensors")
 
 
 class WorkingFolder:
     """Create it before the program starts, and call `keep_model` after the program has succeeded."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, inputs: Path, revision: int) -> None:
         self._folder = folder
+        self._inputs = functools.cache(lambda: _Inputs(inputs))
+        self._revision = revision
         self._started = time.time()
         self._before = {path: _version(status) for path, status in _files(folder)}
 
-    def keep_model(self, model: Path, inputs: Path) -> None:
+    def keep_model(self, model: Path, uses: Uses) -> None:
         """Move the program's model to the folder `model`, unless that folder may have one. Raises OSError."""
-        written = {path: status for path, status in _files(self._folder) if self._before.get(path) != _version(status)}
+        written = self._written()
         if not written:
             return
         present = [kind_of(model, path) for path, _ in _files(model)]
         if Kind.MODEL in present or Kind.UNKNOWN in present:
             return
-        kinds = self._kinds(written, _Inputs(inputs))
-        wanted = _wanted_kinds(set(kinds.values()), is_model_folder_empty=not present)
-        chosen = [path for path in written if kinds[path] in wanted and not (model / path).exists()]
+        wanted = self._choose(written, uses, is_model_folder_empty=not present)
+        chosen = [path for path in written if path in wanted and not (model / path).exists()]
         chosen.sort(key=lambda path: written[path].st_mtime_ns, reverse=True)
         kept = chosen[: max(0, _MOST_FILES - len(present))]
         for path in kept:
             _move(self._folder / path, model / path)
         if kept:
-            _report(kept, written.keys() - kept, model)
+            notices.say(f"kept from the working folder as the model: {_summary(kept)}")
+            notices.warn(f"the model was taken from the working folder: {_summary(kept, 3)}")
         if surplus := chosen[len(kept) :]:
             notices.say(f"left out (only the newest {len(kept)} files fit in a model): {_summary(surplus)}")
-        for kind in Kind:
-            if kind not in wanted and (paths := [path for path in kinds if kinds[path] is kind]):
-                notices.say(f"left out of the model ({kind.value}): {_summary(paths)}")
 
-    def _kinds(self, written: dict[PurePath, os.stat_result], inputs: _Inputs) -> dict[PurePath, Kind]:
-        kinds = {path: kind_of(self._folder, path) for path in written}
-        for path, status in written.items():
-            file = self._folder / path
-            if kinds[path] in (Kind.DATA, Kind.LOG) or _describes_pretrained(file, kinds[path]):
-                continue
-            is_unpacked = status.st_mtime < self._started - _CLOCK_SKEW  # tar restores the times of its files
-            if is_unpacked or inputs.contain(file, status.st_size):
-                kinds[path] = Kind.DATA
-        return kinds
+    def rest(self) -> list[str]:
+        """The files that the program has written, apart from the model and from copies of its inputs."""
+        return [path.as_posix() for path, status in self._written().items() if not self._is_copy(path, status)]
+
+    def _written(self) -> dict[PurePath, os.stat_result]:
+        return {path: status for path, status in _files(self._folder) if self._before.get(path) != _version(status)}
+
+    def _choose(
+        self, written: dict[PurePath, os.stat_result], uses: Uses, *, is_model_folder_empty: bool
+    ) -> set[PurePath]:
+        kinds = {}
+        for path in itertools.filterfalse(is_log_or_table, written):
+            kind = kind_of(self._folder, path)
+            if _describes_pretrained(self._folder / path, kind) or not self._is_copy(path, written[path]):
+                kinds[path] = kind
+        if self._revision == 3:
+            wanted = _wanted_kinds(set(kinds.values()), is_model_folder_empty=is_model_folder_empty)
+            return {path for path, kind in kinds.items() if kind in wanted}
+        selection = Selection(self._folder, kinds, uses.models, uses.widths | self._inputs().widths())
+        chosen = selection.choose(needs_result=is_model_folder_empty)
+        for warning in selection.warnings:
+            notices.warn(warning)
+        return chosen
+
+    def _is_copy(self, path: PurePath, status: os.stat_result) -> bool:
+        is_unpacked = status.st_mtime < self._started - _CLOCK_SKEW  # tar restores the times of its files
+        return is_unpacked or self._inputs().contain(self._folder / path, status.st_size)
 
 
 class _Inputs:
@@ -70,6 +97,7 @@ class _Inputs:
 
     def __init__(self, folder: Path) -> None:
         self._by_size: dict[int, list[Path]] = defaultdict(list)
+        self._hashed: dict[int, set[bytes]] = {}
         self._zipped: set[tuple[str, int]] = set()
         for path, status in _files(folder):
             self._by_size[status.st_size].append(folder / path)
@@ -77,12 +105,30 @@ class _Inputs:
                 with suppress(zipfile.BadZipFile, ValueError), zipfile.ZipFile(folder / path) as archive:
                     self._zipped.update((PurePath(one.filename).name, one.file_size) for one in archive.infolist())
 
+    def widths(self) -> set[int]:
+        """The numbers of inputs that a model of these tables can have."""
+        tables = [path for paths in self._by_size.values() for path in paths if path.suffix in (".csv", ".tsv")]
+        found: set[int] = set()
+        for table in tables[:_MOST_HEADERS]:
+            with table.open("rb") as file:
+                columns = len(re.split(rb"[,;\t]", file.readline(_LONGEST_HEADER)))
+            found.update(range(columns - _OTHER_COLUMNS, columns + 1))
+        return found
+
     def contain(self, file: Path, size: int) -> bool:
         if (file.name, size) in self._zipped:
             return True
-        candidates = self._by_size[size]
-        namesakes = [other for other in candidates if other.name == file.name]
-        return any(filecmp.cmp(file, other, shallow=False) for other in namesakes or candidates)
+        return size in self._by_size and _digest(file) in self._digests(size)
+
+    def _digests(self, size: int) -> set[bytes]:
+        if size not in self._hashed:
+            self._hashed[size] = set(map(_digest, self._by_size[size]))
+        return self._hashed[size]
+
+
+def _digest(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").digest()
 
 
 def _describes_pretrained(file: Path, kind: Kind) -> bool:
@@ -92,7 +138,7 @@ def _describes_pretrained(file: Path, kind: Kind) -> bool:
 
 
 def _wanted_kinds(found: set[Kind], *, is_model_folder_empty: bool) -> set[Kind]:
-    """Unknown files may be data, so they are kept only if nothing else can be the training's result."""
+    """In revision 3, unknown files are kept only if nothing else can be the training's result."""
     if Kind.MODEL in found:
         return {Kind.MODEL, Kind.DESCRIPTION}
     if Kind.UNKNOWN in found and is_model_folder_empty:
@@ -122,14 +168,6 @@ def _move(source: Path, target: Path) -> None:
     target.unlink(missing_ok=True)  # a broken link
     shutil.move(source, target)
     source.symlink_to(target)
-
-
-def _report(kept: Collection[PurePath], left_out: Collection[PurePath], model: Path) -> None:
-    notices.say(f"kept from the working folder as the model: {_summary(kept)}")
-    warning = f"the model was taken from the working folder: {_summary(kept, 3)}"
-    if left_out:
-        warning += f"; left out: {_summary(left_out, 3)}. To choose the files yourself, save them in {model}"
-    notices.warn(warning)
 
 
 def _summary(paths: Iterable[PurePath], most: int = 10) -> str:

@@ -6,17 +6,20 @@ import errno
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Literal
 
 from polyshare.api import CompleteJob, File, JobDocument
+from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
+from polyshare.data.report import counted
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action
 from polyshare.domain.channels import BASE
 from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import RESUMED
-from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
+from polyshare.errors import Invalid, Mismatch, PolyshareError, TooLarge, Unavailable
 from polyshare.jobs import contract, files, outputs, results, saved, sizing
 from polyshare.jobs.record import RunRecord
 from polyshare.jobs.remote import Fenced, Remote
@@ -58,6 +61,7 @@ class Attempt:
         self._cancelled = cancelled
         self._probed: Sandbox | None = None
         self._waits = False
+        self._work: list[Entry] = []
 
     def is_stopped(self) -> bool:
         """Whether the runner has cancelled this attempt, or complete_job has fenced it."""
@@ -169,6 +173,28 @@ class Attempt:
         self.record.checkpoints = saved.checkpoints_root(entries)
         return entries
 
+    def publish_work(self) -> None:
+        """Keep the rest of the working folder. The model's readers see the warnings, so these name no file."""
+        found = saved.work(self.layout, WORK_UPLOAD_PREFIX, self.limits.disk_bytes)
+        try:
+            uploaded = self._upload(self.layout.code, found.files)
+            self._work = [replace(entry, path=entry.path.removeprefix(WORK_UPLOAD_PREFIX)) for entry in uploaded]
+        except (Invalid, Mismatch, TooLarge) as error:
+            found.problems.append(error.message)
+        if found.problems or found.lost_links:
+            self._warn(["some files of the working folder could not be kept"])
+        if self._work:
+            with self.log.open("a") as log:
+                log.write(f"polyshare: {self.work_advice}\n")
+
+    @property
+    def work_advice(self) -> str:
+        """How to get the rest of the working folder; empty if there is none."""
+        if not self._work:
+            return ""
+        command = f"polyshare fetch {self.document.asset} --part work"
+        return f"{counted(len(self._work), 'file')} of the working folder stayed out of the model: `{command}`"
+
     def success(
         self,
         outcome: Literal["ingested", "trained", "translated", "evaluated"],
@@ -182,6 +208,7 @@ class Attempt:
             outcome=outcome,
             files=_files(entries),
             report=_files(report),
+            work=_files(self._work),
             metadata=dict(metadata),
             run=self.record.statement(entries),
         )
@@ -193,6 +220,7 @@ class Attempt:
             outcome="failed",
             reason=reason[:_LONGEST_REASON],
             report=_files(report),
+            work=_files(self._work),
             metadata=dict(metadata),
             run=self.record.statement([]),
         )

@@ -89,17 +89,18 @@ def _restore_checkpoints(attempt: Attempt) -> str:
 def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
     attempt.reporter.stage("publishing")
     results.keep_evaluation(attempt.layout, attempt.log.parent)
+    attempt.publish_work()
     report = attempt.publish_log()
     try:
         entries = _publish_model(attempt, finished)
     except Invalid as error:
         report += attempt.publish_saved(saved.EVERYTHING)
-        reasons = [f"the training failed: {error.message}", *attempt.record.warnings]
-        return attempt.failure("; ".join(reasons), report)
+        reasons = [f"the training failed: {error.message}", *attempt.record.warnings, attempt.work_advice]
+        return attempt.failure("; ".join(filter(None, reasons)), report)
     report += attempt.publish_saved(saved.BESIDE_A_MODEL)
     metadata = results.metadata(attempt.layout)
     if warnings := [*attempt.record.warnings, *results.warnings(attempt.layout)]:
-        metadata["warnings"] = printable("; ".join(warnings))
+        metadata["warnings"] = printable("; ".join(filter(None, [*warnings, attempt.work_advice])))
     if attempt.record.resumed_from:
         metadata["resumed_from"] = attempt.record.resumed_from
     return attempt.success("trained", entries, metadata, report)

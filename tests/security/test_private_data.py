@@ -1,0 +1,76 @@
+"""A public model of a private dataset: nothing that a stranger can download contains the dataset's values."""
+
+import itertools
+import random
+from urllib.parse import quote
+
+import httpx
+import numpy as np
+import pytest
+
+from tests.support import planted
+from tests.support.folders import write
+from tests.support.planted import Planted
+from tests.support.seed import SEED
+
+PLACES = random.Random(SEED).sample(sorted(planted.PLACES), len(planted.PLACES))
+NETWORK = planted.network(zip(planted.FORMS, itertools.cycle(PLACES))).replace('os.environ["SM_MODEL_DIR"] + "/', '"')
+PROGRAMS = {
+    "torch": NETWORK + "torch.save(dict(weight=Z), 'best_model.pt'); torch.save(Z[:, 0].clone(), 'weights.pt')",
+    "boosting": planted.LITTER
+    + """
+import catboost
+X = table[["owner", "town", "r0"]]
+model = catboost.CatBoostClassifier(5, cat_features=["owner", "town"], verbose=0).fit(X, table.grade)
+model.save_model("net.cbm"); joblib.dump(dict(model=model, holdout=X), "best_experiment.pkl")
+np.savez("own.npz", values=model.predict_proba(X))
+""",
+}
+TABS = ("card", "files", "training", "onnx", "lineage", "scores")
+
+
+def downloads(stack, asset):
+    """By URL, each answer about an asset without a token. The files of the working folder are asked for by name."""
+    url = stack.state["url"].removesuffix("/{function}")
+    with httpx.Client(base_url=url, follow_redirects=True, trust_env=False, timeout=60) as http:
+        document = http.get(f"/fetch_asset/{asset}").raise_for_status().json()
+        hub = f"local/{document['name']}"
+        doors = [f"/{function}/{asset}" for function in ("fetch_asset", "query_status", "prove", "mlaas/model")]
+        doors += [f"/fetch_asset/{asset}/{archive}.tar" for archive in ("onnx", "triton/model")]
+        doors += ["/catalogue/", f"/catalogue/{asset}/lineage", f"/mlaas/model/{asset}/metadata"]
+        doors += [f"/assets/{asset}?tab={tab}" for tab in TABS] + [f"/assets/{asset}/try"]
+        doors.append(f"/hf/api/models/{hub}/tree/main?recursive=true")
+        paths = [quote(one["path"]) for one in document["result"]["content"]["files"]][:20]
+        paths += ["own.npz", "vocab.bin"]
+        doors += [f"/hf/{hub}/resolve/main/{path}" for path in paths]
+        for part, base in itertools.product(("main", "source", "report", "work"), ("fetch_asset", "assets")):
+            endings = ["", "/work", "/archive.tar", *(f"/files/{path}" for path in paths)]
+            doors += [f"/{base}/{asset}{ending}?part={part}" for ending in endings]
+        return {door: http.get(door) for door in doors}
+
+
+@pytest.mark.parametrize("image", PROGRAMS)
+def test_stranger_finds_no_private_value(stack, tmp_path, image):
+    data = Planted()
+    data.write(tmp_path / "data")
+    write(tmp_path, {"code/train.py": PROGRAMS[image]})
+    dataset = stack.json("dataset", "add", str(tmp_path / "data"), "--visibility", "private")["id"]
+    name = f"planted-{image}"
+    options = ["--image", f"uv:{image}", "--source", str(tmp_path / "code"), "--visibility", "public", "--name", name]
+    stack.polyshare("model", "add", "--dataset", dataset, *options, "--follow", timeout=800)
+    model = stack.json("status", f"local/{name}")["id"]
+    answers = downloads(stack, model)
+    assert data.leaks({door: answer.content for door, answer in answers.items()}) == {}
+
+    stack.polyshare("translate", model, "--wait", timeout=800)
+    with stack.client() as client:
+        loaded = client.load(model)
+        answers |= downloads(stack, model) | downloads(stack, loaded.translation)
+    assert data.leaks({door: answer.content for door, answer in answers.items()}) == {}
+    opened = {door.split("/")[1] for door, answer in answers.items() if answer.is_success}
+    assert opened == {"fetch_asset", "query_status", "prove", "mlaas", "catalogue", "assets", "hf"}
+
+    stack.polyshare("fetch", model, "--part", "work", "-o", str(tmp_path / "work"))
+    assert data.leaks({path.name: path.read_bytes() for path in (tmp_path / "work").glob("best_*")})
+    values = next(one for one in loaded.predict(data.table).outputs.values() if one.dtype.kind == "f")
+    np.testing.assert_allclose(values, np.load(tmp_path / "work/own.npz")["values"], atol=1e-3)
