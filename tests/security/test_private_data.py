@@ -38,12 +38,12 @@ def downloads(stack, asset):
         doors = [f"/{function}/{asset}" for function in ("fetch_asset", "query_status", "prove", "mlaas/model")]
         doors += [f"/fetch_asset/{asset}/{archive}.tar" for archive in ("onnx", "triton/model")]
         doors += ["/catalogue/", f"/catalogue/{asset}/lineage", f"/mlaas/model/{asset}/metadata"]
-        doors += [f"/assets/{asset}?tab={tab}" for tab in TABS] + [f"/assets/{asset}/try"]
+        doors += [f"/page/assets/{asset}?tab={tab}" for tab in TABS] + [f"/page/assets/{asset}/try"]
         doors.append(f"/hf/api/models/{hub}/tree/main?recursive=true")
         paths = [quote(one["path"]) for one in document["result"]["content"]["files"]][:20]
         paths += ["own.npz", "vocab.bin"]
         doors += [f"/hf/{hub}/resolve/main/{path}" for path in paths]
-        for part, base in itertools.product(("main", "source", "report", "work"), ("fetch_asset", "assets")):
+        for part, base in itertools.product(("main", "source", "report", "work"), ("fetch_asset", "page/assets")):
             endings = ["", "/work", "/archive.tar", *(f"/files/{path}" for path in paths)]
             doors += [f"/{base}/{asset}{ending}?part={part}" for ending in endings]
         return {door: http.get(door) for door in doors}
@@ -68,7 +68,7 @@ def test_stranger_finds_no_private_value(stack, tmp_path, image):
         answers |= downloads(stack, model) | downloads(stack, loaded.translation)
     assert data.leaks({door: answer.content for door, answer in answers.items()}) == {}
     opened = {door.split("/")[1] for door, answer in answers.items() if answer.is_success}
-    assert opened == {"fetch_asset", "query_status", "prove", "mlaas", "catalogue", "assets", "hf"}
+    assert opened == {"fetch_asset", "query_status", "prove", "mlaas", "catalogue", "page", "hf"}
 
     stack.polyshare("fetch", model, "--part", "work", "-o", str(tmp_path / "work"))
     assert data.leaks({path.name: path.read_bytes() for path in (tmp_path / "work").glob("best_*")})

@@ -172,8 +172,10 @@ class Builder:
 
         return refuse
 
-    def _withheld(self, _: int, answers: Terms) -> Any:
-        return StandIn(functools.partial(_repeat, self._each(answers)))
+    def _withheld(self, at: int, answers: Terms) -> Any:
+        built: dict[str, Any] = {}
+        self._built[at] = StandIn(functools.partial(_repeat, built))
+        built.update(self._each(answers))
 
 
 def from_bytes(data: bytes, shape: Sequence[int], dtype: torch.dtype) -> torch.Tensor:

@@ -121,10 +121,10 @@ def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
         example = called.example(rows)
         if isinstance(program, torch.jit.ScriptModule):
             program.eval()
-        torch.testing.assert_close(torch_modules.tensors_in(program(*example)), called.run(example))
-        model = _model(place, order, called)
-        model.signature["inputs"] = called.inputs()
-        return model
+        if torch_modules.are_close(torch_modules.tensors_in(program(*example)), called.run(example)):
+            model = _model(place, order, called)
+            model.signature["inputs"] = called.inputs()
+            return model
     return Model(place, 0, Received(), is_network=True)
 
 

@@ -82,6 +82,13 @@ def tensors_in(values: object) -> list[torch.Tensor]:
     return [leaf for leaf in leaves(values) if isinstance(leaf, torch.Tensor) and leaf.ndim]
 
 
+def are_close(first: list[torch.Tensor], second: list[torch.Tensor]) -> bool:
+    """`torch.testing` can't serve here, because its imports fail while Python exits."""
+    if [(one.shape, one.dtype) for one in first] != [(one.shape, one.dtype) for one in second]:
+        return False
+    return all(torch.allclose(*pair, rtol=1e-4, atol=1e-5, equal_nan=True) for pair in zip(first, second, strict=True))
+
+
 def owner(state: State) -> tuple[torch.nn.Module, int]:
     """The module that had these weights, and when they were taken. Raises Undescribed."""
     fitting = [(module, notes) for module, notes in _known() if names_in(module, state)]
@@ -154,6 +161,5 @@ def _passes_on(outer: Called, inner: torch.nn.Module) -> bool:
     hook = inner.register_forward_pre_hook(lambda _, *given: passed.append(tensors_in(given)), with_kwargs=True)
     with hook, suppress(Exception):
         outer.run(example)
-        torch.testing.assert_close(passed[0], example)
-        return True
+        return are_close(passed[0], example)
     return False

@@ -55,7 +55,7 @@ def _lacking(draft: Draft, called: Called, probes: Sequence[Probe]) -> str:
         module, *template = builder.build(root)
         for inputs, expected in probes:
             answers = torch_modules.run(module, template, inputs)
-            if not _are_close(answers, expected):
+            if not torch_modules.are_close(answers, expected):
                 raise Undescribed("its answers can't be repeated, as with random numbers or a state between calls")
             builder.is_learning = False  # a new question now depends on the input
     except Needed as needed:
@@ -65,14 +65,6 @@ def _lacking(draft: Draft, called: Called, probes: Sequence[Probe]) -> str:
             return draft.needed_for(int(named[1]))
         raise
     return ""
-
-
-def _are_close(answers: list[torch.Tensor], expected: list[torch.Tensor]) -> bool:
-    try:
-        torch.testing.assert_close(answers, expected, rtol=1e-3, atol=1e-5, equal_nan=True)
-    except AssertionError:
-        return False
-    return True
 
 
 class Prober(Builder):
