@@ -49,6 +49,7 @@ def downloads(stack, asset):
         return {door: http.get(door) for door in doors}
 
 
+@pytest.mark.filterwarnings("ignore:left out")
 @pytest.mark.parametrize("image", PROGRAMS)
 def test_stranger_finds_no_private_value(stack, tmp_path, image):
     data = Planted()

@@ -9,7 +9,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from polyshare.api.common import Hex32, Request, SignedUrl
 from polyshare.api.register import File
 
-WORK_UPLOAD_PREFIX = "/work/"  # see `CompleteJob.work`; no path of a manifest starts with a slash
+WORK_UPLOAD_PREFIX = "/working/"  # see `CompleteJob.work`; no path of a manifest starts with a slash
 
 
 class StartJob(Request):
@@ -76,7 +76,7 @@ class CompleteJob(Request):
     work: list[File] = []
     """The rest of a training's working folder. Only readers of the model and of all its inputs can read these files.
 
-    Request their upload URLs with `/work/` before each path. Otherwise, a file of several parts conflicts with another
+    Request their upload URLs with `/working/` before each path. Otherwise, a file of several parts conflicts with another
     output of the same path and size.
     """
     metadata: dict[str, Any] = {}

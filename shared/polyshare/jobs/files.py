@@ -111,7 +111,9 @@ def fetch_packed(
     return list(channels)
 
 
-def publish(remote: Remote, folder: Path, found: Sequence[outputs.OutputFile], entries: Sequence[Entry]) -> None:
+def publish(
+    remote: Remote, folder: Path, found: Sequence[outputs.OutputFile], entries: Sequence[Entry], prefix: str = ""
+) -> None:
     """Upload collected and hashed outputs. Equal files of one part share a blob, so only one of them is sent."""
     by_path = {output.path: output for output in found}
     distinct = {entry.digest: entry for entry in entries if entry.digest.parts == 1}
@@ -127,7 +129,8 @@ def publish(remote: Remote, folder: Path, found: Sequence[outputs.OutputFile], e
     def upload(batch: list[FilePart]) -> None:
         files = [(entries[part.file], part) for part in batch]
         wanted = [
-            _to_request(entry.path, entry.size, part.number, entry.parts[part.number - 1]) for entry, part in files
+            _to_request(prefix + entry.path, entry.size, part.number, entry.parts[part.number - 1])
+            for entry, part in files
         ]
         each(put, batch, remote.outputs(wanted))
 

@@ -37,13 +37,13 @@ def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterat
         yield folder, found
 
 
-def work(layout: JobFolders, prefix: str, most_bytes: int) -> Survey:
+def work(layout: JobFolders, most_bytes: int) -> Survey:
     """The files that the program left in its working folder, as the launcher has listed them."""
     try:
         paths = decoding.decode(outputs.read_small(layout.output, WORK_LIST, _MAX_LIST) or b"[]", set[str])
     except ValueError:
         return Survey(problems=["their list is too long"])
-    return outputs.survey(layout.code, prefix=prefix, most_bytes=most_bytes, only=paths) if paths else Survey()
+    return outputs.survey(layout.code, most_bytes=most_bytes, only=paths) if paths else Survey()
 
 
 def warnings(found: Survey) -> list[str]:

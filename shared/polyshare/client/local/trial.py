@@ -218,6 +218,6 @@ def _copy_outputs(job: LocalJob, limits: Limits, target: Path) -> list[str]:
         warnings += saved.warnings(found)
         for output in found.files:
             outputs.copy(folder, output, target / output.path.removeprefix(SAVED))
-    for output in saved.work(job.layout, "work/", limits.disk_bytes).files:
-        outputs.copy(job.layout.code, output, target / output.path)
+    for output in saved.work(job.layout, limits.disk_bytes).files:
+        outputs.copy(job.layout.code, output, target / "work" / output.path)
     return warnings

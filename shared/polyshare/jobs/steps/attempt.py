@@ -6,7 +6,6 @@ import errno
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
 from typing import Literal
 
@@ -175,10 +174,9 @@ class Attempt:
 
     def publish_work(self) -> None:
         """Keep the rest of the working folder. The model's readers see the warnings, so these name no file."""
-        found = saved.work(self.layout, WORK_UPLOAD_PREFIX, self.limits.disk_bytes)
+        found = saved.work(self.layout, self.limits.disk_bytes)
         try:
-            uploaded = self._upload(self.layout.code, found.files)
-            self._work = [replace(entry, path=entry.path.removeprefix(WORK_UPLOAD_PREFIX)) for entry in uploaded]
+            self._work = self._upload(self.layout.code, found.files, WORK_UPLOAD_PREFIX)
         except (Invalid, Mismatch, TooLarge) as error:
             found.problems.append(error.message)
         if found.problems or found.lost_links:
@@ -270,11 +268,11 @@ class Attempt:
             self.reporter.stage("running")
         self.reporter.say(tail)
 
-    def _upload(self, folder: Path, found: list[outputs.OutputFile]) -> list[Entry]:
+    def _upload(self, folder: Path, found: list[outputs.OutputFile], prefix: str = "") -> list[Entry]:
         entries = list(outputs.manifest(folder, found).entries)
         if self.is_stopped():
             raise Fenced("the job was cancelled")
-        files.publish(self.remote, folder, found, entries)
+        files.publish(self.remote, folder, found, entries, prefix)
         return entries
 
     def _warn(self, warnings: Iterable[str]) -> None:

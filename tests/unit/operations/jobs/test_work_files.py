@@ -145,7 +145,7 @@ def test_they_survive_a_rebuild_but_no_erasure(world, ending):
     assert world.store.head(Bucket.BLOBS, row.key) is None
 
 
-@pytest.mark.parametrize(("path", "prefix"), [("model.bin", "/work/"), ("other.bin", "")])
+@pytest.mark.parametrize(("path", "prefix"), [("model.bin", "/working/"), ("other.bin", "")])
 def test_large_file_can_have_the_size_and_path_of_the_model(world, path, prefix):
     model, job = start(world)
     job.complete({"model.bin": b"m" + bytes(SMALLEST_PART)}, work={path: b"w" + bytes(SMALLEST_PART)}, prefix=prefix)
