@@ -1,7 +1,7 @@
 """`python requirements/programs.py FOLDER NAME…`: install exactly these programs from conda-forge into a folder.
 
-programs-<platform>.lock fixes versions and hashes; `--lock` in place of the folder writes it anew. On platforms without
-such a file, the newest versions are installed. Set RUNS_AT if the folder will be moved, such as into an image.
+programs-<platform>.lock fixes versions and hashes; `--lock` in place of the folder writes it anew. Packages that it
+lacks get their newest versions, with a notice. Set RUNS_AT if the folder will be moved, such as into an image.
 CONDA_SUBDIR selects another platform, such as win-64. LOCK_NAME replaces "programs" in the name of the lock file, for
 another version of a program.
 """
@@ -29,6 +29,9 @@ async def main(folder: str, *names: str) -> None:
         lines = (f"{record.name.normalized} =={record.version}[sha256={record.sha256.hex()}]\n" for record in records)
         lock.write_text("".join(sorted(lines)), "utf-8")
     else:
+        locked_names = {line.split()[0] for line in locked}
+        if unlocked := sorted({record.name.normalized for record in records} - locked_names):
+            print(f"not in {lock.name}, so checked only against conda-forge's own hashes:", *unlocked, flush=True)
         runs_at = os.environ.get("RUNS_AT")  # programs know their folder
         await install(records, Path(folder).resolve(), platform=platform, alternative_target_prefix=runs_at)
 
