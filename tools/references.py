@@ -42,6 +42,8 @@ VARIABLES = {
     "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
     "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",
+    "POLYSHARE_STORE_PORT": "the port of the embedded store, for a dev container or a tunnel; "
+    "the next free one if it is in use; default: random",
     "POLYSHARE_DEBUG": "if set, commands show the traceback of an unexpected error",
     "XDG_CACHE_HOME": "the client keeps its cache of models below it; default: `~/.cache`",
     "XDG_STATE_HOME": "the client keeps unfinished uploads, ledger checkpoints and served models below it; "

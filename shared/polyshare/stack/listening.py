@@ -8,12 +8,13 @@ from collections.abc import Collection, Iterable, Mapping
 
 import httpx
 
-from polyshare.errors import Unavailable
+from polyshare.errors import Misconfigured, Unavailable
 from polyshare.stack.layout import Layout, read_json, write_json
 
 HOST = "127.0.0.1"
 _FUNCTIONS_PORT = 8080  # of the first start
 _LOW, _HIGH = 17_000, 32_000  # below Linux's range for outgoing connections
+_USER_PORTS = range(1024, 65_001)  # leaves room for the search of choose_port
 _claimed: dict[int, socket.socket] = {}  # locks, held until this process ends
 
 
@@ -63,6 +64,22 @@ def functions_port(layout: Layout) -> int:
 def remember_functions_port(layout: Layout, port: int) -> None:
     """Save the port for the next start."""
     write_json(layout.ports, {**(read_json(layout.ports) or {}), "functions": port})
+
+
+def reserve_store_port(layout: Layout, wanted: str, *, taken: int) -> None:
+    """Give the store the port `wanted`, if set, or the next free one. Raises Misconfigured if it is not a port.
+
+    Browsers follow signed URLs to the store, so a dev container or an SSH tunnel must know its port in advance.
+    """
+    if not wanted:
+        return
+    if not wanted.isdecimal() or int(wanted) not in _USER_PORTS:
+        limits = f"from {_USER_PORTS[0]} to {_USER_PORTS[-1]}"
+        raise Misconfigured(f"POLYSHARE_STORE_PORT is {wanted!r}: set it to a port {limits}")
+    port = choose_port(int(wanted), exactly=False)
+    if port == taken:  # by the functions, which don't listen yet
+        port = choose_port(port + 1, exactly=False)
+    write_json(layout.ports, {**(read_json(layout.ports) or {}), "weed_s3": port})
 
 
 def inner_ports(layout: Layout, names: Iterable[str]) -> dict[str, int]:

@@ -2,8 +2,13 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from pathlib import Path
 
-from polyshare.stack.listening import choose_port, is_free
+import pytest
+
+from polyshare.errors import Misconfigured
+from polyshare.stack.layout import Layout
+from polyshare.stack.listening import choose_port, inner_ports, is_free, reserve_store_port, unused_port
 
 _CHOOSE = (
     "from polyshare.stack.listening import choose_port; print(choose_port({}, exactly=False), flush=True); input()"
@@ -21,3 +26,16 @@ def test_concurrently_starting_stacks_choose_different_ports() -> None:
         assert other.stdout is not None
         assert int(other.stdout.readline()) > wanted
         other.communicate("\n", timeout=20)
+
+
+@pytest.mark.parametrize("wanted", ["http", "-1", "80", "70000"])
+def test_store_port_must_be_a_port(tmp_path: Path, wanted: str) -> None:
+    with pytest.raises(Misconfigured, match="POLYSHARE_STORE_PORT"):
+        reserve_store_port(Layout(tmp_path), wanted, taken=0)
+
+
+def test_store_does_not_get_the_port_of_the_functions(tmp_path: Path) -> None:
+    layout = Layout(tmp_path)
+    port = unused_port(())
+    reserve_store_port(layout, str(port), taken=port)
+    assert inner_ports(layout, ["weed_s3"])["weed_s3"] > port

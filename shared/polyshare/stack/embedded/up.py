@@ -64,6 +64,7 @@ def up(
     with hold(layout), _ending_by_signal():
         wanted = port or listening.functions_port(layout)
         stack = Stack(layout, listening.choose_port(wanted, exactly=port is not None), address, say)
+        listening.reserve_store_port(layout, os.environ.get("POLYSHARE_STORE_PORT", ""), taken=stack.functions_port)
         try:
             stack.start()
             listening.remember_functions_port(layout, stack.functions_port)
