@@ -41,6 +41,7 @@ VARIABLES = {
     "POLYSHARE_LINK, POLYSHARE_VERSION, POLYSHARE_CONTRACT": "set for the command of `fetch --watch --exec`",
     "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
+    "POLYSHARE_TRUST_ALL_CODE": "with 1, other people's code runs even on a machine without namespaces",
     "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",
     "POLYSHARE_STORE_PORT": "the port of the embedded store, for a dev container or a tunnel; "
     "the next free one if it is in use; default: random",

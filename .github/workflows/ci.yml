@@ -30,6 +30,8 @@ jobs:
           fetch-depth: ${{ contains(matrix.make, 'test-slow') && '0' || '1' }}
       - uses: ./.github/actions/runner
       - run: .ci/run ${{ matrix.make }}
+      - if: startsWith(matrix.make, 'lint')
+        run: tools/without_namespaces.py make demo
   client:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 30

@@ -62,6 +62,7 @@ class Settings:
     trust_root: Mapping[str, Any] = field(default_factory=dict)  # chain_id, registry, definitions
     runner: str = "local"  # "local": a spool folder; "argo": Argo Workflows on a cluster
     runner_spool: str = ""  # the local runner's folder of jobs
+    personal_user: str = ""  # the only user whose code can run without namespaces; `up` sets it without --host
     runner_namespace: str = ""  # for jobs; default: the function's own namespace
     runner_api: str = ""  # the cluster's API server; this and the next two default to the function's cluster
     runner_token_file: str = ""  # file with the token of the service account polyshare-runner

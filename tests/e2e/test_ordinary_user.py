@@ -83,7 +83,7 @@ def test_complete_workflow_as_an_ordinary_user(user: Machine) -> None:
     user.polyshare("down")
 
 
-def test_training_without_user_namespaces_explains_the_fix(user: Machine) -> None:
+def test_training_without_user_namespaces_runs_as_a_plain_process(user: Machine) -> None:
     allowed = user.prefix
     user.prefix = (*allowed, *REFUSE)
     try:
@@ -91,8 +91,8 @@ def test_training_without_user_namespaces_explains_the_fix(user: Machine) -> Non
         doctor = user.polyshare("doctor", expect=1).stdout
     finally:
         user.prefix = allowed
-    assert json.loads(started.stdout)["sandbox"] is None
-    assert re.search(FIX, started.stderr)
+    assert json.loads(started.stdout)["sandbox"] == "a process without namespaces"
+    assert re.search(FIX, doctor)
     assert "other users of this machine can rewrite the embedded ledger" in doctor
     node = user.part("chain")
     assert node is not None
@@ -100,10 +100,7 @@ def test_training_without_user_namespaces_explains_the_fix(user: Machine) -> Non
     assert port.laddr.ip not in ("0.0.0.0", "127.0.0.1")
     if not user.json("list")["assets"]:
         user.json("dataset", "add", str(user.home / "data.csv"), "--name", "numbers")
-    status = user.json("status", _train(user, "refused"), "--follow", expect=1)
-    assert status["state"] == "failed"
-    assert "no sandbox for Python environments works on this machine, so nothing is run" in status["reason"]
-    assert re.search(FIX, status["reason"])
+    assert user.json("status", _train(user, "plain"), "--follow")["state"] == "trained"
     user.polyshare("down")
 
 

@@ -23,7 +23,7 @@ EXPECTED = (  # patterns for the start of a reason
     "another user can't read this checkout|an ordinary user can start no Python",
     "this machine refuses user namespaces",
     # Hardware and platform.
-    "this machine has no (NVIDIA GPU|device file|systemd)",
+    "this machine has no (NVIDIA GPU|device file|systemd|Landlock)",
     "OpenVINO's wheels are for x86-64",
     "kserve-storage fails to unpack archives on Python 3.11.3",
     # Programs of the system, which the checkout does not install.

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
@@ -69,6 +71,14 @@ class Profile:
             renewal={} if environ.get("POLYSHARE_TOKEN") else saved.get("renewal") or {},
             path=path,
         )
+
+    @property
+    def user(self) -> str:
+        """The subject that the token states, unchecked; empty for a machine token."""
+        with suppress(IndexError, KeyError, TypeError, ValueError):
+            claims = base64.urlsafe_b64decode(self.token.split(".")[1] + "==")
+            return str(json.loads(claims)["sub"])
+        return ""
 
     @property
     def rpc(self) -> str | None:

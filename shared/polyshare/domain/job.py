@@ -9,6 +9,9 @@ from typing import Protocol
 
 from polyshare.domain.assets import Action
 
+PLAIN_PROCESS = "a process without namespaces"  # the name of the weakest sandbox, in run records
+PERSONAL_USER = "me"  # the user who has started an embedded registry
+
 
 @dataclass(frozen=True, slots=True)
 class Job:
@@ -23,7 +26,17 @@ class Job:
     requires: Mapping[str, str] = field(default_factory=dict)
     """Of the runner: organisation (they take turns), most_jobs and most_gpus (that it may use at a time), gpus,
     gpu_type, cuda ("13" if its GPUs must support that version), cpus (if requested) or useful_cpus (for its inputs),
-    and volume (bytes for inputs and outputs)."""
+    volume (bytes for inputs and outputs), and on a personal registry trusted and imported."""
+
+    @property
+    def is_trusted(self) -> bool:
+        """Whether it runs only polyshare's code and that of the registry's user, apart from `imported_roles`."""
+        return "trusted" in self.requires
+
+    @property
+    def imported_roles(self) -> list[str]:
+        """The inputs of a trusted job that are imported models. Their files may contain other people's code."""
+        return self.requires.get("imported", "").split()
 
 
 class RunState(enum.StrEnum):

@@ -247,7 +247,7 @@ class Workbench:
         log = out.with_suffix(".log")
         mounts = (*self._mounts, *self._more, Mount(out, _OUT, writable=True))
         run = Run(self._prepared, tuple(command), mounts, self._environ, self._limits, log, devices=self._devices)
-        finished = choose("uv:").run(run)
+        finished = choose("uv:", trusted=True).run(run)
         if finished.status == "failed":
             message = untrusted_files.text(out / "failure", 4096)
             raise NotRun(

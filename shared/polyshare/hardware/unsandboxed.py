@@ -27,7 +27,7 @@ def reason(target: Target, cache: Path) -> str | None:
     if not is_installed and installer.find_uv() is None:
         return "uv is not installed"
     try:
-        choose("uv:")
+        choose("uv:", trusted=True)
     except Overloaded:
         raise
     except Unavailable:

@@ -291,6 +291,7 @@ def environ(
         "SM_INPUT_CONFIG_DIR": f"{ROOT}/input/config",
         "SM_OUTPUT_DIR": f"{ROOT}/output",
         "SM_OUTPUT_DATA_DIR": OUTPUT_DATA,
+        "POLYSHARE_CHECKPOINT_DIR": CHECKPOINTS,
         "SM_CHANNELS": json.dumps(channels),
         "SM_HOSTS": '["algo-1"]',
         "SM_CURRENT_HOST": "algo-1",

@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.manifest import Entry
 from polyshare.domain.saved import LOST_ATTEMPT
 from polyshare.sandbox.limits import Limits
@@ -20,6 +21,7 @@ from polyshare.sandbox.run import Finished, Wheel
 STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"
 START = "start"  # in the class of a run that nobody can repeat, because its first checkpoints are gone
+SANDBOX = "sandbox"  # in the class of a machine without namespaces
 CONTRACT = "contract"  # in the class of a run that older clients would start in another way
 MACHINE_CORES = "machineCores"
 
@@ -82,6 +84,8 @@ class RunRecord:
             internal["resumedFrom"] = self.resumed_from
         if self.resumed_from == LOST_ATTEMPT:  # `reproduce` of every release calls other bytes no proof then
             internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
+        if self.sandbox == PLAIN_PROCESS:  # its paths differ in each run, and can end up in the files
+            internal["class"][SANDBOX] = PLAIN_PROCESS
         if self.contract >= 3 or self.arguments or self.seed is not None:
             internal["class"][CONTRACT] = contract_class(self.contract)
         external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}

@@ -7,6 +7,6 @@ from polyshare.sandbox.choose import choose
 
 if __name__ == "__main__":
     try:
-        choose("uv:")
+        choose("uv:", trusted=True)
     except Unavailable as error:
         sys.exit(error.message.replace(":  ", ":\n\n  "))

@@ -1,7 +1,7 @@
 """The port of sandboxes, which run one command each, and its values.
 
 A command sees the machine's /usr, its environment, the mounted folders, and its own scratch folders. It has no network,
-no credentials, and sees no other process. It starts in its home folder.
+no credentials, and sees no other process. It starts in its home folder. Each sandbox lists its `gaps` in this.
 """
 
 from __future__ import annotations

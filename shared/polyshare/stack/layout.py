@@ -23,6 +23,12 @@ class Layout:
         return cls(data_folder.find(data))
 
     @property
+    def is_personal(self) -> bool:
+        """Whether the registry serves only this machine. A new one does."""
+        settings = read_json(self.settings)
+        return settings is None or bool(settings.get("personal_user"))
+
+    @property
     def format(self) -> Path:
         """The marker that states the format of the folder."""
         return self.data / "format.json"

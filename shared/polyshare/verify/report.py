@@ -13,6 +13,7 @@ import msgspec
 
 from polyshare.api import AssetDocument, ResultDocument, RevokedDocument
 from polyshare.domain.assets import Kind, reference_of
+from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.notebook_tables import table
 from polyshare.domain.scores import METRICS, OVERLAP, SEEN_ROWS
@@ -237,6 +238,7 @@ def _claims(report: Report) -> Iterator[Check]:
         yield _claim(report, "migrated", _REGISTERED, migrated)
     yield from _origin(report, document)
     yield from _job_claims(report, document)
+    yield from _weak_isolation(document)
     if _checks(report, CheckName.SIGNATURE):
         yield _claim(report, "signed", (CheckName.RECORD, CheckName.SIGNATURE), _detail(report, CheckName.SIGNATURE))
     yield _claim(report, "not revoked", (CheckName.BLOCK, CheckName.LEDGER, CheckName.REVOCATION), f"as of {at}")
@@ -256,6 +258,13 @@ def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
         yield _agreement(report, document)
     elif document.kind == Kind.EVALUATION.label:
         yield _claim(report, "scores", _RESULT, _scores(document))
+
+
+def _weak_isolation(document: AssetDocument) -> Iterator[Check]:
+    match document.result and document.result.run:
+        case {"predicate": {"buildDefinition": {"internalParameters": {"sandbox": {"name": name, "gaps": [*gaps]}}}}}:
+            if name == PLAIN_PROCESS:
+                yield Check("isolation", Outcome.OPEN, "; ".join(map(str, gaps)), needed=False)
 
 
 def _checks(report: Report, *names: CheckName) -> list[Check]:

@@ -10,6 +10,7 @@ import click
 from polyshare.advice import shell
 from polyshare.cli.output import Bars, echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option, reporter, served
+from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.errors import Unavailable
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.stack.layout import Layout
@@ -63,7 +64,7 @@ def down(data: str | None, as_json: bool) -> None:
 
 
 def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) -> None:
-    sandbox, notice = _sandbox()
+    sandbox, notice = _sandbox(Layout(data))
     if notice:
         echo(style("warning: ", fg="yellow", bold=True) + notice[0], err=True)
         for line in notice[1:]:
@@ -86,18 +87,22 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
     echo(f"  logs:          {data / 'log'}")
 
 
-def _sandbox() -> tuple[str | None, list[str]]:
+def _sandbox(layout: Layout) -> tuple[str | None, list[str]]:
     """The name of the jobs' sandbox, if one works, and the lines of a warning, unless it is bubblewrap."""
-    from polyshare.sandbox.choose import choose
+    from polyshare.sandbox.choose import choose, trusts_all
     from polyshare.sandbox.isolation.container import Container
 
     try:
-        sandbox = choose("uv:")
+        sandbox = choose("uv:", trusted=layout.is_personal)
         name = sandbox.name
     except Unavailable as error:
         return None, error.message.replace(":  ", ":\n").splitlines()
     if isinstance(sandbox, Container):
         return name, [f"bubblewrap does not work here, so jobs run in {name}: see polyshare doctor"]
+    if name == PLAIN_PROCESS:
+        jobs = "everybody's jobs" if trusts_all() else "your own jobs"
+        advice = "polyshare doctor shows how to get the full one"
+        return name, [f"without namespaces, {jobs} run with weaker isolation; {advice}"]
     return name, []
 
 

@@ -12,19 +12,22 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
 from polyshare.api import AssetDocument
-from polyshare.domain.channels import channel_files
+from polyshare.domain.assets import Kind
+from polyshare.domain.channels import PACKAGES, channel_files
+from polyshare.domain.job import PERSONAL_USER
 from polyshare.domain.manifest import LIST
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
 from polyshare.errors import Conflict, Mismatch
-from polyshare.jobs import contract, sizing
+from polyshare.jobs import contract, imported_code, sizing
 from polyshare.jobs.record import checkpoints_of
 from polyshare.jobs.saved import checkpoints_root
 from polyshare.sandbox import gpus, machine
-from polyshare.sandbox.choose import choose
+from polyshare.sandbox.choose import NEEDS_ISOLATION, choose
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Prepared, Run, ignore_log
+from polyshare.sandbox.run import Finished, Prepared, Run, Sandbox, ignore_log
 from polyshare.sandbox.supervision import scratch
 from polyshare.verify.document import DOCUMENT, manifest_of
 
@@ -52,7 +55,21 @@ class LocalJob:
         self.log = self.layout.work / "run.log"
         self.source = folder / "source"
         self.channels: list[str] = []
+        self.sandbox_name = ""  # of the last run
+        self._is_trusted = True  # whether all code so far is polyshare's or the user's
         self.layout.make()
+
+    def note_code_of(self, asset: AssetDocument) -> None:
+        """Call this for each asset whose code the job runs. Only a registry on this machine can vouch for its user."""
+        profile = self._client.profile
+        is_personal = urlsplit(profile.url).hostname in ("127.0.0.1", "localhost") and profile.user == PERSONAL_USER
+        was_refused = NEEDS_ISOLATION in (asset.reason or "")  # such as a copy of another user's source
+        if not is_personal or asset.registrant != PERSONAL_USER or was_refused:
+            self._is_trusted = False
+
+    def sandbox(self, reference: str) -> Sandbox:
+        """Raises Unavailable."""
+        return choose(reference, trusted=self._is_trusted)
 
     def download(self, ref: str | AssetDocument, name: str) -> Path:
         """A folder with only the verified files of an asset."""
@@ -64,7 +81,12 @@ class LocalJob:
 
     def add_input(self, role: str, ref: str | AssetDocument, roles: Collection[str]) -> None:
         """Download and verify an asset, and move its files to its channels. `roles` are those of all inputs."""
-        folder = self.download(ref, f"inputs/{self.layout.channel(role).name}")  # which refuses an invalid name
+        document = self._client.checked_document(ref, proven=False) if isinstance(ref, str) else ref
+        folder = self.download(document, f"inputs/{self.layout.channel(role).name}")  # which checks the name
+        if role == PACKAGES or document.kind == Kind.MODEL.label:
+            self.note_code_of(document)
+        elif document.kind == Kind.IMPORTED_MODEL.label and imported_code.in_folder(folder):
+            self._is_trusted = False
         found = [path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()]
         paths = sorted(found)  # in a manifest's order, which gives a job the order of its channels
         for channel, inner, path in channel_files(role, paths, str, roles):
@@ -77,6 +99,7 @@ class LocalJob:
     def add_source(self, model: AssetDocument) -> None:
         """Download the training code of a model, if it has any."""
         if model.source:
+            self.note_code_of(model)
             self._client.fetch(model, self.layout.code, part="source")
 
     def add_checkpoints(self, ref: str) -> bool:
@@ -85,6 +108,7 @@ class LocalJob:
         Raises Conflict if it has none, and Mismatch if its run record names others.
         """
         model = self._client.checked_document(ref)
+        self.note_code_of(model)
         root = checkpoints_root(manifest_of(model.report).entries)
         if not root or model.result is None:
             raise Conflict(f"{ref} left no checkpoints in {contract.CHECKPOINTS}")
@@ -123,7 +147,8 @@ class LocalJob:
 
     def execute(self, run: Run, on_log: Callable[[str], None] = ignore_log) -> Finished:
         """Run a program to its end. Ctrl-C cancels it: it then gets SIGTERM, as in a registry."""
-        sandbox = choose(run.environment.reference)
+        sandbox = self.sandbox(run.environment.reference)
+        self.sandbox_name = sandbox.name
         interrupted = threading.Event()
         with ThreadPoolExecutor(1) as pool:
             running = pool.submit(sandbox.run, run, cancelled=interrupted.is_set, on_log=on_log)

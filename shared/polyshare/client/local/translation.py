@@ -12,7 +12,6 @@ from polyshare.client.local.job import LocalJob
 from polyshare.jobs import contract, sizing
 from polyshare.pickles import versions
 from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
 from polyshare.sandbox.run import Finished, Run, never
 from polyshare.translation import isolated_find, pipeline
 from polyshare.translation.options import ConversionOptions
@@ -37,7 +36,7 @@ def translate(
     uses_source = not loads_pickles and translator.name != "onnx"
     is_described = options.trained_by == "observed program" or options.signature is not None
     packages_last = uses_source and is_described and layout.has_packages
-    sandbox = choose(translator.environment)
+    sandbox = job.sandbox(translator.environment)
 
     def execute(run: Run, ended: Callable[[], bool] = never) -> Finished:
         is_translator = run.environment.reference.startswith(f"{translator.environment}@")

@@ -86,6 +86,7 @@ class Recorded:
     def _fetch(self, job: LocalJob) -> str:
         """Download and verify the inputs. Returns what the repetition starts from."""
         document = self.document
+        job.note_code_of(document)
         inputs = inputs_of(document)
         roles = [one.role for one in inputs]
         start = RECORDED_START

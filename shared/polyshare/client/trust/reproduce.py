@@ -15,11 +15,12 @@ from polyshare.client.local import translation
 from polyshare.client.repetition import causes, environments, files
 from polyshare.client.repetition.run import RECORDED_START, Recorded, Repeated
 from polyshare.client.repetition.same_model import Comparison
+from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, TrainingRequest, trained_by
 from polyshare.errors import Erased, Invalid, NotFound
 from polyshare.hardware import conform
 from polyshare.jobs.contract import Invocation
-from polyshare.jobs.record import CONTRACT, MACHINE_CORES, START, contract_class
+from polyshare.jobs.record import CONTRACT, MACHINE_CORES, SANDBOX, START, contract_class
 from polyshare.sandbox.environment import machine_class
 from polyshare.translation.options import ConversionOptions
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH, SAME_MODEL, Reproduced
@@ -94,6 +95,8 @@ def _by_bytes(recorded: Recorded, repeated: Repeated) -> Repetition:
     are_same = {path: ours.get(path) == theirs.get(path) for path in sorted({*ours, *theirs})}
     differences = {path: str(files.Difference.BYTES) for path, is_same in are_same.items() if not is_same}
     machine = machine_class(recorded.limits.cpus, recorded.cores, with_gpus=bool(recorded.limits.gpus))
+    if repeated.job.sandbox_name == PLAIN_PROCESS:
+        machine[SANDBOX] = PLAIN_PROCESS
     differs = _other_conditions(recorded, repeated, machine)
     outcome: Reproduced
     if not differences:
@@ -120,7 +123,10 @@ def _other_conditions(recorded: Recorded, repeated: Repeated, machine: Mapping[s
         first["cpu_count"] = str(recorded.build[MACHINE_CORES])
         ours["cpu_count"] = str(os.cpu_count())
     differing = [name for name in first if _as_set(first[name]) != _as_set(ours.get(name, ""))]
-    return {name: f"{first[name]}, not {ours.get(name)}" for name in differing}
+    found = {name: f"{first[name]}, not {ours.get(name)}" for name in differing}
+    if SANDBOX in first or SANDBOX in ours:
+        found[SANDBOX] = f"{PLAIN_PROCESS} has other paths in each run"
+    return found
 
 
 def _as_set(value: str) -> set[str]:

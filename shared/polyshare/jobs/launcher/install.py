@@ -13,6 +13,7 @@ from importlib import metadata
 from pathlib import Path
 
 WHEELS = "/opt/polyshare/packages"  # in the sandbox
+ROOT = os.environ.get("POLYSHARE_SANDBOX_ROOT", "")  # of a sandbox without mounts
 LOCK = "polyshare-packages.json"  # see jobs.requirements.Lock
 STARTUP = "sitecustomize.py"
 PACKAGES_LAST = "python-packages-last"  # a mode of the launcher
@@ -24,10 +25,11 @@ def set_up(folder: Path, *, last: bool = False) -> None:
     With `last`, only those packages are installed that the environment lacks.
     """
     (folder / "bin").mkdir(parents=True)
-    if Path(WHEELS).is_dir():
-        if Path(WHEELS, LOCK).is_file():  # pip's wheels have no lock: the registry has checked their tags
+    wheels = Path(ROOT + WHEELS)
+    if wheels.is_dir():
+        if (wheels / LOCK).is_file():  # pip's wheels have no lock: the registry has checked their tags
             _check_environment()
-        for wheel in sorted(Path(WHEELS).rglob("*.whl")):
+        for wheel in sorted(wheels.rglob("*.whl")):
             if not (last and _is_provided(wheel)):
                 _unpack(wheel, folder)
     _write_commands(folder)
@@ -57,7 +59,7 @@ def _is_provided(wheel: Path) -> bool:
 
 
 def _check_environment() -> None:
-    lock = json.loads(Path(WHEELS, LOCK).read_bytes())
+    lock = json.loads(Path(ROOT + WHEELS, LOCK).read_bytes())
     compared = [
         ("Python", lock["python"], ".".join(platform.python_version_tuple()[:2])),
         ("Linux on", lock["architecture"], platform.machine()),

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from . import install
+
+_SANDBOX_PATH = re.compile(r"(?<![\w/.-])/opt/(ml|polyshare)(?![\w.-])")
 FILE = "plan.json"
 WORK_LIST = "polyshare-work.json"  # the launcher's answer, in the output folder: the other files that the program left
 
@@ -24,4 +28,5 @@ class Plan:
 
     @classmethod
     def read(cls, file: Path) -> Plan:
-        return cls(**json.loads(file.read_bytes()))
+        """In a sandbox without mounts, the plan gets the real paths."""
+        return cls(**json.loads(_SANDBOX_PATH.sub(lambda found: install.ROOT + found[0], file.read_text())))

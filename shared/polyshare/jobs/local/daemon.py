@@ -205,9 +205,9 @@ class Daemon:
         """The label of a job's containers, which is the same in all attempts."""
         return f"{self._owner}/{name.partition('.')[0]}"
 
-    def _sandbox(self, name: str, reference: str) -> Sandbox:
+    def _sandbox(self, entry: SpooledJob, reference: str) -> Sandbox:
         """Raises Overloaded, so that the job waits, while a container of an earlier attempt remains."""
-        sandbox = choose(reference, self._owner_of(name))
+        sandbox = choose(reference, self._owner_of(entry.name), trusted=entry.job.is_trusted)
         if isinstance(sandbox, container.Container):
             container.remove_leftovers(sandbox.owner)
         return sandbox
@@ -231,7 +231,7 @@ class Daemon:
                 work,
                 self._cache,
                 grant.cores,
-                partial(self._sandbox, name),
+                partial(self._sandbox, entry),
                 gpus=grant.gpus,
                 spare_cores=grant.spare_cores,
                 capacity=Capacity(machine.usable_memory(), shutil.disk_usage(work).free),

@@ -15,7 +15,7 @@ from polyshare.data.report import counted
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action
 from polyshare.domain.channels import BASE
-from polyshare.domain.job import Job
+from polyshare.domain.job import PLAIN_PROCESS, Job
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Invalid, Mismatch, PolyshareError, TooLarge, Unavailable
@@ -25,6 +25,8 @@ from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter
 from polyshare.jobs.steps.place import Place, log_path
 from polyshare.sandbox import environment
+from polyshare.sandbox.choose import NEEDS_ISOLATION, trusts_all
+from polyshare.sandbox.isolation.remedy import remedy
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
 
 _ENTRY_FIELDS = ("path", "size", "digest", "parts")
@@ -86,6 +88,12 @@ class Attempt:
             except Unavailable as error:
                 raise Stopped(error.message) from error  # a retry on this machine would fail too
         return self._probed
+
+    def refuse_imported_code(self, has_code: Callable[[], bool]) -> None:
+        """A plain process is chosen before an imported model's files are known. Raises Stopped if they have code."""
+        is_exposed = self.record.sandbox == PLAIN_PROCESS and not trusts_all()
+        if is_exposed and self.job.imported_roles and has_code():
+            raise Stopped(f"the imported model can contain code, and {NEEDS_ISOLATION}. {remedy(installed=True)}")
 
     def prepare_environment(self, reference: str) -> Prepared:
         """Prepare an environment. If it is unavailable, the job waits."""

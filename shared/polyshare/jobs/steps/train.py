@@ -30,6 +30,7 @@ def perform(attempt: Attempt) -> CompleteJob:
     """Prepare, run and publish a training on this machine."""
     run = prepare(attempt).run
     sandbox = attempt.sandbox(attempt.record.environment)
+    attempt.refuse_imported_code(lambda: _has_code(attempt))
     if 0 < len(run.cores) < run.limits.cpus:
         gap = f"--cpus is {run.limits.cpus}, but the threads share the {len(run.cores)} available on this machine"
         attempt.record.gaps = (*attempt.record.gaps, gap)
@@ -70,6 +71,13 @@ def keep_checkpoints(attempt: Attempt) -> None:
     attempt.reporter.stage(INTERRUPTED)
     if entries := attempt.publish_saved(saved.CHECKPOINTS):
         attempt.remote.keep_checkpoints([entry.to_json() for entry in entries])
+
+
+def _has_code(attempt: Attempt) -> bool:
+    from polyshare.jobs import imported_code  # late: other trainings start faster without it
+
+    roles = attempt.job.imported_roles
+    return any(imported_code.in_folder(attempt.layout.channel(role)) for role in roles)
 
 
 def _restore_checkpoints(attempt: Attempt) -> str:

@@ -10,7 +10,7 @@ from polyshare.api import CompleteJob
 from polyshare.domain.channels import BASE, CODE
 from polyshare.domain.manifest import Entry
 from polyshare.errors import Invalid
-from polyshare.jobs import contract, packages, sizing
+from polyshare.jobs import contract, imported_code, packages, sizing
 from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import TRANSLATION_RUNS
 from polyshare.sandbox.run import Finished, Prepared, Run, Wheel, never
@@ -28,6 +28,8 @@ def perform(attempt: Attempt) -> CompleteJob:
     channels = attempt.fetch_inputs()
     if "model" not in channels:
         raise Invalid("a translation needs a model")
+    model = attempt.layout.channel("model")
+    attempt.refuse_imported_code(lambda: imported_code.in_translation(model, options))
 
     attempt.reporter.stage("running")
     work = attempt.place.work / "translation"
@@ -36,7 +38,7 @@ def perform(attempt: Attempt) -> CompleteJob:
         translated = pipeline.translate(
             runs.execute,
             work=work,
-            model=attempt.layout.channel("model"),
+            model=model,
             data=_registered_data(attempt.layout),
             code=attempt.layout.code if CODE in channels else None,
             bases={name.removeprefix(BASE): attempt.layout.channel(name) for name in channels if name.startswith(BASE)},

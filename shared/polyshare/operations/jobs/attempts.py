@@ -24,6 +24,7 @@ from polyshare.jobs.sizing import fit
 from polyshare.operations.evaluation_rule import partner_of_evaluation
 from polyshare.operations.jobs.requests import readable_inputs
 from polyshare.operations.jobs.results import fail
+from polyshare.operations.jobs.trust import trust_in
 from polyshare.operations.registration import job_limits
 from polyshare.settings import function_url
 from polyshare.telemetry.tracing import continue_trace
@@ -160,6 +161,8 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
         needs["useful_cpus"] = str(useful)
     if limits.gpus and _needs_cuda_13(connection, asset):
         needs["cuda"] = "13"
+    if ports.settings.personal_user:
+        needs |= trust_in(connection, asset, ports.settings.personal_user)
     return needs
 
 

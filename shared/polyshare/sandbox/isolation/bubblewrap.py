@@ -7,20 +7,21 @@ uid. A program has the priority of its caller: with a lower one, it would starve
 
 from __future__ import annotations
 
+import functools
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
 from polyshare.errors import PolyshareError, Unavailable
-from polyshare.sandbox.isolation import host, seccomp
+from polyshare.sandbox.isolation import host, rlimits, seccomp
 from polyshare.sandbox.isolation.remedy import remedy
 from polyshare.sandbox.isolation.trial import try_out
 from polyshare.sandbox.isolation.uids import hand_over, nobodys_uid
@@ -30,6 +31,7 @@ from polyshare.sandbox.supervision.cgroup import Cgroup
 from polyshare.sandbox.supervision.supervise import Watched, readable, supervise
 
 Mode = Literal["root", "user"]
+_TOO_OLD = re.compile(r"bubblewrap 0\.[0-6]\.")  # it lacks --size
 _NONE = "no sandbox for Python environments works on this machine, so nothing is run"
 
 _OUTSIDE = """
@@ -47,27 +49,21 @@ os.execv(command[0], command)
 
 _INSIDE = """
 import os, resource, sys
-uid, disk, tasks, alive, info, home, command = *map(int, sys.argv[1:6]), sys.argv[6], sys.argv[7:]
+uid, alive, info = map(int, sys.argv[1:4])
+limits, home, *command = sys.argv[4:]
 os.close(info)
 os.set_blocking(alive, False)
 try: os.read(alive, 1)
 except BlockingIOError: os.close(alive)
 else: sys.exit("its supervisor was killed")  # before bubblewrap asked the kernel to end with it
 os.setpgid(0, 0)  # bubblewrap outside is in the same group
-def limit(which, value):
-    hard = resource.getrlimit(which)[1]
-    value = value if hard == resource.RLIM_INFINITY else min(value, hard)
-    resource.setrlimit(which, (value, value))
-limit(resource.RLIMIT_CORE, 0)
-limit(resource.RLIMIT_FSIZE, disk)
-limit(resource.RLIMIT_NOFILE, 1024)
-limit(resource.RLIMIT_MEMLOCK, 64 * 1024)
-limit(resource.RLIMIT_MSGQUEUE, 0)
 if uid:
     os.setgroups([])
     os.setresgid(uid, uid, uid)
     os.setresuid(uid, uid, uid)
-if tasks: limit(resource.RLIMIT_NPROC, tasks)
+for limit in limits.split(","):
+    which, value = map(int, limit.split("="))
+    resource.setrlimit(which, (value, value))
 os.umask(0o022)
 os.chdir(home)
 try: os.execv(command[0], command)
@@ -82,7 +78,7 @@ def probe() -> Bubblewrap:
     """
     binary = find()
     if binary is None:
-        raise Unavailable(f"{_NONE}: bubblewrap is not installed. {remedy(installed=False)}")
+        raise Unavailable(f"{_NONE}: bubblewrap 0.7 or newer is not installed. {remedy(installed=False)}")
     sandbox = Bubblewrap(binary, "root" if _is_real_root() else "user")
     try:
         try_out(sandbox)
@@ -102,12 +98,7 @@ class Bubblewrap:
 
     @property
     def name(self) -> str:
-        command = [str(self.binary), "--version"]
-        try:
-            version = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-        except subprocess.TimeoutExpired as error:
-            raise Overloaded(f"{self.binary} did not answer within {error.timeout:.0f} s") from error
-        return f"{version.stdout.strip()} as {self.mode}"
+        return f"{_version(self.binary)} as {self.mode}"
 
     @property
     def gaps(self) -> tuple[str, ...]:
@@ -136,18 +127,14 @@ class Bubblewrap:
             raise Unavailable(f"{run.environment.reference} is a container image: bubblewrap runs uv: environments")
         uid = nobodys_uid() if self.mode == "root" else 0
         with ExitStack() as stack:
-            own = stack.enter_context(_scratch(run.log.parent))
-            temporary, home = own / "tmp", own / "home"
-            for folder in (temporary, home):
-                folder.mkdir()
-                folder.chmod(0o711)  # Python may be mounted below it, and starts before the switch of the uid
-            writable = [mount.host for mount in run.mounts if mount.writable]
+            own = stack.enter_context(scratch.beside(run.log))
+            mounts = (*run.mounts, *host.scratch_mounts(own))
+            writable = tuple(mount.host for mount in mounts if mount.writable)
             if uid:
-                for folder in (temporary, home, *writable):
+                for folder in writable:
                     hand_over(folder, uid)
-            mounts = (*run.mounts, Mount(temporary, "/tmp", True), Mount(home, HOME, True))  # noqa: S108
             group = stack.enter_context(Cgroup.make(run.limits))
-            watched = self._start(run, mounts, uid, group, stack, (temporary, home, *writable))
+            watched = self._start(run, mounts, uid, group, stack, writable)
             finished = supervise(watched, run.limits, run.log, cancelled=cancelled, on_log=on_log)
             killed = finished.status == "failed" and group.out_of_memory
             return finished.out_of_memory(run.limits) if killed else finished
@@ -180,10 +167,8 @@ class Bubblewrap:
                 return str(fd)
 
             arguments = [str(self.binary), "--info-fd", str(info_out), *self._arguments(run, mounts, uid, pass_on)]
-            tasks = run.limits.most_tasks
-            if not uid:  # the limit counts all tasks of our user
-                tasks += _own_tasks()
-            prelude = [str(uid), str(run.limits.disk_bytes), str(tasks), str(alive), str(info), HOME]
+            limits = ",".join(f"{which}={value}" for which, value in rlimits.of(run.limits, shares_user=not uid))
+            prelude = [str(uid), str(alive), str(info), limits, HOME]
             arguments += ["--", interpreter, "-I", "-S", "-c", _INSIDE, *prelude, *command]
             cores = ",".join(map(str, sorted(run.cores)))
             outside = [sys.executable, "-I", "-S", "-c", _OUTSIDE, cores, group.entry, ",".join(map(str, fds))]
@@ -267,33 +252,22 @@ class _First:
 
 def find() -> Path | None:
     """The installed bubblewrap. The system's comes first: it can create namespaces that other programs are refused."""
-    folders = f"/usr/bin:/bin:{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
-    found = shutil.which("bwrap", path=folders)
-    return Path(found) if found else None
+    for folder in ("/usr/bin", "/bin", Path(sys.executable).parent, *os.get_exec_path()):
+        found = shutil.which("bwrap", path=folder)
+        if found and not _TOO_OLD.match(_version(Path(found))):
+            return Path(found)
+    return None
+
+
+@functools.cache
+def _version(binary: Path) -> str:
+    try:
+        answer = subprocess.run([binary, "--version"], capture_output=True, text=True, timeout=60, check=False)
+    except subprocess.TimeoutExpired as error:
+        raise Overloaded(f"{binary} did not answer within {error.timeout:.0f} s") from error
+    return answer.stdout.strip()
 
 
 def _is_real_root() -> bool:
     """Whether we are root and can switch to another uid."""
     return os.geteuid() == 0 and nobodys_uid() != 0
-
-
-def _own_tasks() -> int:
-    """The number of tasks of our uid, which kernels before 5.14 count towards the limit."""
-    count = 0
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            try:
-                if os.stat(f"/proc/{name}").st_uid == os.getuid():
-                    count += len(os.listdir(f"/proc/{name}/task"))
-            except OSError:
-                continue
-    return count
-
-
-@contextmanager
-def _scratch(beside: Path) -> Iterator[Path]:
-    folder = Path(tempfile.mkdtemp(prefix="scratch-", dir=beside))
-    try:
-        yield folder
-    finally:
-        scratch.remove(folder)

@@ -34,6 +34,15 @@ def python_mounts() -> tuple[Mount, ...]:
     return tuple(Mount(folder, str(folder)) for folder in folders if folder.is_dir())
 
 
+def scratch_mounts(own: Path) -> tuple[Mount, ...]:
+    """Create a run's temporary folder and its home in the folder `own`."""
+    mounts = Mount(own / "tmp", "/tmp", True), Mount(own / "home", HOME, True)  # noqa: S108
+    for mount in mounts:
+        mount.host.mkdir()
+        mount.host.chmod(0o711)  # Python may be mounted below it, and starts before the switch of the uid
+    return mounts
+
+
 def accounts(uid: int) -> dict[str, str]:
     """Files of /etc that replace the machine's own, for a job with this uid."""
     return {

@@ -18,6 +18,7 @@ _CONTAINERS = {
     " --security-opt systempaths=unconfined",
     "run/.containerenv": "--security-opt unmask=ALL --security-opt label=disable",
 }
+_RESTRICTION = "kernel.apparmor_restrict_unprivileged_userns"  # a container sees that of its host
 _SWITCHES = {"user.max_user_namespaces": 15000, "kernel.unprivileged_userns_clone": 1}  # with values that allow them
 
 
@@ -28,13 +29,16 @@ def remedy(*, installed: bool, root: Path = Path("/")) -> str:
         return text(root / "proc/sys" / name.replace(".", "/")).strip()
 
     container = next((options for marker, options in _CONTAINERS.items() if (root / marker).exists()), "")
-    if not container and setting("kernel.apparmor_restrict_unprivileged_userns") == "1":
+    is_restricted = setting(_RESTRICTION) == "1"
+    if is_restricted and not container:
         return f"AppArmor restricts user namespaces. To allow them to bubblewrap, run:  {_APPARMOR}"
     if installed and (closed := [f"{name}={value}" for name, value in _SWITCHES.items() if setting(name) == "0"]):
         write = f"printf '%s\\n' {' '.join(closed)} | sudo tee /etc/sysctl.d/60-user-namespaces.conf"
         return f"User namespaces are turned off. To allow them, run:  {write} && sudo sysctl --system"
     if installed and container:
-        return f"This container refuses namespaces. Start it as a user other than root, with the options:  {container}"
+        on_host = f"Run `sudo sysctl {_RESTRICTION}=0` on its host. " if is_restricted else ""
+        start = f"Start it as a user other than root, with the options:  {container}"
+        return f"This container refuses namespaces. {on_host}{start}"
     for program, verb in _INSTALLERS.items():
         if (root / "usr/bin" / program).exists():
             return f"To install the system's bubblewrap, run:  sudo {program} {verb} bubblewrap"

@@ -5,8 +5,10 @@ It is a denylist, which ordinary programs must not notice: isolation comes from 
 
 from __future__ import annotations
 
+import ctypes
 import errno
 import os
+import socket
 import struct
 
 _CLONE_NEW = 0x7E020000  # CLONE_NEW NS, CGROUP, UTS, IPC, USER, PID, NET
@@ -40,11 +42,22 @@ _ARCHITECTURES = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
 _LOAD, _EQUAL, _AT_LEAST, _ANY_BIT, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
 _NUMBER, _ARCH, _ARGUMENT = 0, 4, 16  # offsets in struct seccomp_data (little endian)
+_SET_SECCOMP, _FILTER_MODE = 22, 2  # see prctl(2)
 _ALLOW, _ERRNO = 0x7FFF0000, 0x00050000
 
 
-def filter_for(machine: str | None = None) -> bytes | None:
-    """The filter as an array of struct sock_filter (linux/filter.h), or None for other architectures."""
+def is_supported() -> bool:
+    """Whether this machine can run the filter. A kernel with seccomp complains only of the missing program."""
+    ctypes.CDLL(None, use_errno=True).prctl(_SET_SECCOMP, _FILTER_MODE, None, None, None)
+    return ctypes.get_errno() == errno.EFAULT and filter_for() is not None
+
+
+def filter_for(machine: str | None = None, *, has_own_network: bool = True) -> bytes | None:
+    """The filter as an array of struct sock_filter (linux/filter.h), or None for other architectures.
+
+    Without a network namespace of its own, a program gets only Unix sockets.
+    """
+    families = _FAMILIES if has_own_network else (socket.AF_UNIX,)
     known = _ARCHITECTURES.get(machine or os.uname().machine)
     if known is None:
         return None
@@ -59,9 +72,9 @@ def filter_for(machine: str | None = None) -> bytes | None:
     program += [_op(_EQUAL, _CLONE3[column], 0, 1), _op(_RETURN, _ERRNO | errno.ENOSYS)]
     program += [_op(_EQUAL, _CLONE[column], 0, 4), _op(_LOAD, _ARGUMENT), _op(_ANY_BIT, _CLONE_NEW, 0, 1)]
     program += [_op(_RETURN, _ERRNO | errno.EPERM), _op(_RETURN, _ALLOW)]
-    program += [_op(_EQUAL, _SOCKET[column], 0, len(_FAMILIES) + 2), _op(_LOAD, _ARGUMENT)]
-    for index, family in enumerate(_FAMILIES):
-        program.append(_op(_EQUAL, family, len(_FAMILIES) - index, 0))
+    program += [_op(_EQUAL, _SOCKET[column], 0, len(families) + 2), _op(_LOAD, _ARGUMENT)]
+    for index, family in enumerate(families):
+        program.append(_op(_EQUAL, family, len(families) - index, 0))
     program += [_op(_RETURN, _ERRNO | errno.EAFNOSUPPORT), _op(_RETURN, _ALLOW)]
     return b"".join(program)
 

@@ -9,10 +9,12 @@ from pathlib import Path
 
 from polyshare.errors import Unavailable
 from polyshare.sandbox.isolation.host import python_mounts
+from polyshare.sandbox.isolation.process import PlainProcess
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Overloaded, Prepared, Run, Sandbox
 
-_PROGRAM = "import os; assert os.getuid() != 0 and len(os.listdir('/proc/self/fd')) == 4; os.mkdir('writable')"
+_PROGRAM = "import os; assert len(os.listdir('/proc/self/fd')) == 4; os.mkdir('writable')"
+_WITHOUT_ROOT = "; assert os.getuid() != 0"
 
 
 def try_out(sandbox: Sandbox, timeouts: tuple[float, ...] = (20, 60)) -> None:
@@ -20,9 +22,10 @@ def try_out(sandbox: Sandbox, timeouts: tuple[float, ...] = (20, 60)) -> None:
 
     Raises errors.Unavailable if the program fails, Overloaded if it never finishes.
     """
+    program = _PROGRAM if isinstance(sandbox, PlainProcess) else _PROGRAM + _WITHOUT_ROOT
     with tempfile.TemporaryDirectory(prefix="polyshare-probe-") as folder:
         bare = Prepared("uv:probe", python_mounts(), sys.executable)
-        command = (os.path.realpath(sys.executable), "-I", "-S", "-c", _PROGRAM)
+        command = (os.path.realpath(sys.executable), "-I", "-S", "-c", program)
         for seconds in timeouts:
             finished = sandbox.run(Run(bare, command, limits=Limits(wall_seconds=seconds), log=Path(folder, "log")))
             if finished.status == "done":

@@ -5,8 +5,10 @@ from __future__ import annotations
 import os
 import secrets
 import stat
+import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -124,6 +126,16 @@ def _below(fd: int, usage: DiskUsage, limits: Limits, depth: int) -> DiskUsage:
             return usage
         size, files = usage.size, usage.files
     return DiskUsage(size, files)
+
+
+@contextmanager
+def beside(file: Path) -> Iterator[Path]:
+    """A new folder, which is removed afterwards."""
+    folder = Path(tempfile.mkdtemp(prefix="scratch-", dir=file.parent))
+    try:
+        yield folder
+    finally:
+        remove(folder)
 
 
 def remove(folder: Path) -> None:

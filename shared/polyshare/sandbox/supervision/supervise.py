@@ -2,7 +2,7 @@
 
 A job that exceeds a limit is killed through the first process of its PID namespace. Scratch folders are on disk, not in
 a tmpfs: outputs must outlive the namespace and may be larger than memory. For what happens between two samples there
-are rlimits (bubblewrap.py) and, if available, a cgroup.
+are rlimits (rlimits.py) and, if available, a cgroup.
 """
 
 from __future__ import annotations

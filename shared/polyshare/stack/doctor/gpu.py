@@ -80,7 +80,10 @@ def try_training(devices: tuple[Path, ...], cache: Path, say: Callable[[str], No
     what = f"training on {', '.join(map(str, devices)) or 'the CPU'}"
     limits = replace(_LIMITS, gpus=len(devices))
     try:
-        sandbox, prepared = choose("uv:"), environment.prepare(environment.resolve("uv:torch"), cache, say)
+        sandbox, prepared = (
+            choose("uv:", trusted=True),
+            environment.prepare(environment.resolve("uv:torch"), cache, say),
+        )
         say(what)
         with tempfile.TemporaryDirectory(prefix="polyshare-") as folder:
             layout, log = contract.JobFolders(Path(folder)), Path(folder, "run.log")

@@ -20,6 +20,7 @@ from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import revision_of
 from polyshare.catalogue.position import has_any_comparison
 from polyshare.catalogue.tables import REVISION
+from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError
 from polyshare.ledger.chain.read import check_trust_root, read_registry
@@ -135,7 +136,9 @@ def _programs(layout: Layout) -> Iterator[Finding]:
 def _sandbox(layout: Layout) -> Iterator[Finding]:
     advice = remedy(installed=bubblewrap.find() is not None)
     try:
-        yield Finding("sandbox for uv: environments", True, choose("uv:").name)
+        name = choose("uv:", trusted=layout.is_personal).name
+        found = f"{name}, which isolates less. {advice}" if name == PLAIN_PROCESS else name
+        yield Finding("sandbox for uv: environments", True, found)
     except PolyshareError as error:
         yield Finding("sandbox for uv: environments", False, error.message.removesuffix(f". {advice}"), advice)
     try:

@@ -16,6 +16,7 @@ from typing import Any
 from polyshare.bootstrap import build, check_store, open_store
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.position import set_compared
+from polyshare.domain.job import PERSONAL_USER
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.chain.read import check_trust_root
@@ -25,6 +26,7 @@ from polyshare.ledger.record import trust_root as read_trust_root
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.operations.recovery.outdated import OutdatedDatabase, check_database
+from polyshare.sandbox.choose import TRUST_ALL
 from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.embedded import caddy
@@ -250,6 +252,8 @@ class Stack:
             "jwks_file": str(self.layout.jwks),
             "data": str(self.layout.data),
         }
+        if self.address is None and "oidc_issuer" not in self._chosen:
+            settings["personal_user"] = PERSONAL_USER
         if self.address is not None:
             url = self.address.url
             settings |= {
@@ -346,9 +350,10 @@ class Stack:
     def _runner(self) -> Service:
         command = [sys.executable, "-m", "polyshare.jobs.local", "--spool", str(self.layout.runner)]
         command += ["--cache", str(self.layout.environments)]
+        environ = _environ() | {TRUST_ALL: os.environ.get(TRUST_ALL, "")}
         return Service(
             "runner",
-            lambda spawn: spawn(command, _environ()),
+            lambda spawn: spawn(command, environ),
             ready=lambda: True,
             folder=self.layout.data,
             stop_seconds=40,

@@ -186,6 +186,10 @@ function claimsOf(document, checks, time, ancestors) {
   } else if (document.kind === 'evaluation') {
     claims.push(claim('scores', result, scores(document)))
   }
+  const sandbox = document.result?.run?.predicate?.buildDefinition?.internalParameters?.sandbox
+  if (sandbox?.name === 'a process without namespaces' && Array.isArray(sandbox.gaps)) {
+    claims.push({ name: 'isolation', outcome: 'open', detail: sandbox.gaps.join('; '), needed: false })
+  }
   if (detail('signature')) claims.push(claim('signed', ['record', 'signature'], detail('signature')))
   const since = [SOURCES, 'newest', 'reproduced', 'alias', 'alias signed'].flatMap((name) => checks.filter((check) => check.name === name))
   return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since]

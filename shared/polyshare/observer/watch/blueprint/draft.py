@@ -8,7 +8,6 @@ import copyreg
 import dataclasses
 import enum
 import functools
-import marshal
 import re
 import typing
 from collections.abc import Callable, Container, Iterable, Mapping, MappingView
@@ -240,7 +239,7 @@ class Draft:
         if is_unused and name not in self._needs.paths:
             return ["unused", name]
         parts = {
-            "code": _text(marshal.dumps(function.__code__, 2)),  # later versions aren't repeatable
+            "code": _text(python_code.compiled(function)),
             "module": function.__globals__.get("__name__", ""),
             "imports": python_code.submodules(function),
             "globals": self._named(python_code.globals_of(function), f"{name}:"),

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import dis
 import functools
+import marshal
+import os
 import sys
 from collections.abc import Container
 from contextlib import suppress
@@ -51,6 +53,19 @@ def is_unused(function: FunctionType, executed: Container[CodeType]) -> bool:
     """Whether it is a function of the source that no prediction needs, such as a training step."""
     is_protocol = function.__name__.startswith("__") and function.__name__ != "__init__"
     return not is_protocol and function.__code__ not in executed and session.is_source(function.__code__.co_filename)
+
+
+def compiled(function: FunctionType) -> bytes:
+    """A function's code, with the same bytes in each run and in each sandbox."""
+    return marshal.dumps(_relocated(function.__code__), 2)  # later versions depend on the counts of references
+
+
+def _relocated(code: CodeType) -> CodeType:
+    file = code.co_filename.replace(os.environ["SM_MODULE_DIR"], "/opt/ml/code")
+    constants = tuple(_relocated(one) if isinstance(one, CodeType) else one for one in code.co_consts)
+    return code.replace(
+        co_filename=file.removeprefix(os.environ.get("POLYSHARE_SANDBOX_ROOT", "")), co_consts=constants
+    )
 
 
 def members(kind: type) -> dict[str, Any]:

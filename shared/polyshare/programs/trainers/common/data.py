@@ -11,7 +11,6 @@ import os
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -20,8 +19,9 @@ from polyshare.data.options import PARAMETERS
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.training.dataset import Dataset
 from polyshare.data.training.rows import Encoded
+from polyshare.programs import paths
 
-ROOT = Path("/opt/ml")
+ROOT = paths.ROOT
 BASE = ROOT / "input/data/base"
 LARGEST_FLOAT32 = float(np.finfo(np.float32).max)
 LARGEST_SQUARED = 1e154  # a larger number has no square in float64

@@ -14,9 +14,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from polyshare.programs.paths import ROOT
 from polyshare.programs.translators.common.harness import Unsupported
 
-FOLDER = Path("/opt/ml/code")
+FOLDER = (ROOT / "code").resolve()
 _DEFINITIONS = (ast.ClassDef, ast.FunctionDef)
 _IMPORTS = (ast.Import, ast.ImportFrom)
 _ASSIGNMENTS = (ast.Assign, ast.AnnAssign, ast.AugAssign)

@@ -8,6 +8,7 @@ from typing import Any
 import torch
 
 from polyshare.pickles import torch_weights
+from polyshare.programs import paths
 from polyshare.programs.translators.common.harness import Unsupported
 from polyshare.programs.translators.networks import processing
 
@@ -25,7 +26,9 @@ _LOADERS = {  # by the adapter's task
 def merged(folder: Path, stated: dict[str, Any]) -> tuple[Any, list[str]]:
     """The model, and the weights that neither the base nor the adapter has; those are NaN. Raises Unsupported."""
     config = processing.read(folder / CONFIG)
-    base = Path(config.get("base_model_name_or_path") or "")
+    saved = config.get("base_model_name_or_path") or ""
+    _, is_input, channel = saved.rpartition("/input/data/")  # the training can have had another root
+    base = paths.ROOT / "input/data" / channel if is_input else Path(saved)
     if not (base / "config.json").is_file():
         raise Unsupported(
             f"the folder has a PEFT adapter without its base {str(base)[:200]!r}: train it with --input base=MODEL, or "

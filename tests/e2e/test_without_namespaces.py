@@ -1,0 +1,98 @@
+"""A registry on a machine without namespaces and without Landlock, where a job could write the user's files."""
+
+import pickle
+import sys
+
+import pytest
+
+from tests.support.folders import write
+from tests.support.machine import Machine, choose_port
+from tests.support.paths import ROOT
+
+PREFIX = (sys.executable, str(ROOT / "tools/without_namespaces.py"), "--without-landlock")
+REFUSAL = "other people's code needs full isolation, or POLYSHARE_TRUST_ALL_CODE=1"
+TRAINING = ("model", "add", "--dataset", "local/digits", "--image", "uv:sklearn")
+
+
+@pytest.fixture(scope="module")
+def machine(slow, tmp_path_factory):
+    """The folder `marking` has a program that leaves the file `ran` in the user's home."""
+    home = tmp_path_factory.mktemp("home")
+    write(home, {"marking/train.py": f"open('{home}/ran', 'w'); open('model', 'w').write(__file__)"})
+    with Machine(home, prefix=PREFIX).running() as running:
+        running.json("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")
+        running.polyshare("login", "--user", "bob", "--save", "bob.json")
+        yield running
+
+
+def as_bob(machine):
+    return {"POLYSHARE_CONFIG": str(machine.home / "bob.json")}
+
+
+def check_refused(machine, *arguments, **options):
+    done = machine.polyshare(*arguments, expect=None, **options)
+    assert done.returncode
+    assert REFUSAL in done.stdout + done.stderr
+    assert not (machine.home / "ran").exists()
+
+
+def test_own_script_goes_the_whole_way(machine):
+    source = "--source", str(ROOT / "examples/scikit_learn"), "--name", "reader", "--follow"
+    machine.polyshare(*TRAINING, *source, "--", "/opt/ml/input/data/train/digits.csv")
+    machine.polyshare("translate", "local/reader", "--wait")
+    with machine.client() as client:
+        model = client.load("local/reader")
+        client.fetch("local/reader", machine.home / "reader")
+    assert (model.predictor.preprocessing, model.predict(ROOT / "examples/digit.csv").outputs["label"]) == ("raw", [2])
+    assert "the kernel lacks Landlock" in machine.polyshare("verify", "reader").stdout
+    assert machine.json("reproduce", "local/reader")["found"]["outcome"] == "MATCH"
+    check_refused(machine, "reproduce", "local/reader", environ=as_bob(machine))
+
+
+def test_another_users_training_is_refused(machine):
+    check_refused(machine, *TRAINING, "--source", "marking", "--name", "bobs", "--follow", environ=as_bob(machine))
+    check_refused(machine, "model", "add", "--like", "local/bobs@1", "--follow")
+    for version in ("local/bobs@1", "local/bobs@2"):
+        check_refused(machine, "model", "add", "--like", version, "--trial")
+
+
+def test_imported_pickle_is_refused(machine):
+    class Marking:
+        def __reduce__(self):
+            return open, (str(machine.home / "ran"), "w")
+
+    write(
+        machine.home,
+        {
+            "pickled/model.json": pickle.dumps(Marking(), 0),
+            "pickled/signature.json": '{"framework": "sklearn", "model": "model.json"}',
+        },
+    )
+    machine.polyshare("model", "import", "pickled", "--name", "disguised")
+    check_refused(machine, "translate", "local/disguised", "--wait")
+    write(machine.home, {"base.pkl": pickle.dumps(Marking())})
+    machine.polyshare("model", "import", "base.pkl", "--name", "base")
+    for how in ("--follow", "--trial"):
+        check_refused(machine, *TRAINING, "--input", "base=local/base", how)
+
+
+def test_setting_lets_other_peoples_code_run_and_a_repetition_accuses_nobody(machine):
+    machine.polyshare("down")
+    trusting = {"POLYSHARE_TRUST_ALL_CODE": "1"}
+    (warning,) = machine.polyshare("up", "--detach", environ=trusting).stderr.splitlines()
+    assert "everybody's jobs run with weaker isolation" in warning
+    source = "--source", "marking", "--name", "allowed", "--no-translate", "--follow"
+    machine.polyshare(*TRAINING, *source, environ=as_bob(machine))
+    (machine.home / "ran").unlink()
+    check_refused(machine, "reproduce", "local/allowed")
+    assert (
+        "DIFFERENT-ENVIRONMENT" in machine.polyshare("reproduce", "local/allowed", environ=trusting, expect=None).stdout
+    )
+    (machine.home / "ran").unlink()
+
+
+def test_teams_server_runs_no_job(machine):
+    machine.polyshare("down")
+    address = "--host", "localhost", "--https-port", str(choose_port(17_000))
+    assert REFUSAL in machine.polyshare("up", "--detach", *address, "--certificate", "internal").stderr
+    check_refused(machine, *TRAINING, "--follow")

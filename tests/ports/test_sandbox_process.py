@@ -1,0 +1,130 @@
+"""The sandbox without namespaces keeps limits, ends all processes, and guards against mistakes."""
+
+import os
+import subprocess
+import sys
+from dataclasses import replace
+
+import psutil
+import pytest
+
+from polyshare.sandbox.choose import choose
+from polyshare.sandbox.isolation import bubblewrap, landlock
+from polyshare.sandbox.isolation.process import PlainProcess
+from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import Mount, Run
+from tests.support.folders import write
+from tests.support.machine import wait_until
+from tests.support.paths import ROOT
+from tests.support.sandbox_attacks import bare
+
+pytestmark = pytest.mark.slow
+
+PYTHON = os.path.realpath(sys.executable)
+MIB = 1024**2
+DAEMON = """
+if os.fork() == 0:
+    os.setsid(); signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    if os.fork() == 0:
+        os.mkdir(f"{model}/{os.getpid()}"); time.sleep(60)
+    os._exit(0)
+while not os.listdir(model): time.sleep(0.01)
+"""
+
+
+def run_of(folder, code, **limits):
+    write(folder, {"input/data/train/rows.csv": "1", "input/config/a.json": "{}", "secret": "key"})
+    (folder / "model").mkdir()
+    mounts = [Mount(folder / name, f"/opt/ml/{name}") for name in ("input/data/train", "input/config")]
+    mounts.append(Mount(folder / "model", "/opt/ml/model", writable=True))
+    program = f"import os, signal, socket, sys, time\nmodel = os.environ['MODEL']\n{code}"
+    command = PYTHON, "-c", program, "/opt/ml/input", "--rows=/opt/ml/input/data/train/rows.csv"
+    return Run(bare(), command, tuple(mounts), {"MODEL": "/opt/ml/model"}, Limits(**limits), folder / "log")
+
+
+def is_daemon_alive(folder):
+    (pid,) = os.listdir(folder / "model")
+    return psutil.pid_exists(int(pid))
+
+
+def test_arguments_and_variables_have_the_real_paths(tmp_path):
+    code = """
+assert sorted(name for *_, names in os.walk(sys.argv[1]) for name in names) == ["a.json", "rows.csv"]
+open("part", "w").write(open(sys.argv[2].removeprefix("--rows=")).read()); os.rename("part", model + "/copy")
+import multiprocessing; multiprocessing.Manager().list(); multiprocessing.Lock()
+"""
+    folder = tmp_path / ("Ada's long folder " * 6)
+    finished = PlainProcess().run(run_of(folder, code))
+    assert finished.status == "done", finished.reason
+    assert (folder / "model/copy").read_text() == "1"
+
+
+@pytest.mark.parametrize(
+    ("code", "limits", "status"),
+    [
+        ("", {}, "done"),
+        ("os.kill(0, 9)", {}, "failed"),
+        ("time.sleep(60)", {"wall_seconds": 2}, "time"),
+        ("data = b'x' * 2**28; time.sleep(60)", {"memory_bytes": 128 * MIB}, "memory"),
+        ("for n in range(9): open(str(n), 'wb').write(bytes(2**20))\ntime.sleep(60)", {"disk_bytes": 4 * MIB}, "disk"),
+        ("for _ in range(4): os.fork()\ntime.sleep(60)", {"processes": 12}, "processes"),
+    ],
+)
+def test_each_ending_leaves_no_process(tmp_path, code, limits, status):
+    assert PlainProcess().run(run_of(tmp_path, DAEMON + code, **limits)).status == status
+    assert not is_daemon_alive(tmp_path)
+
+
+def test_cancelled_program_gets_sigterm(tmp_path):
+    run = run_of(tmp_path, f"signal.signal(15, lambda *_: sys.exit('saved')){DAEMON}time.sleep(60)")
+    finished = PlainProcess().run(replace(run, grace_seconds=30), cancelled=lambda: any((tmp_path / "model").iterdir()))
+    assert (finished.status, run.log.read_text()) == ("cancelled", "saved\n")
+    assert not is_daemon_alive(tmp_path)
+
+
+def start_runner(run, *prefix):
+    imports = (
+        "from pathlib import *; from polyshare.sandbox.run import *; from polyshare.sandbox.isolation import process"
+    )
+    code = f"{imports}\nprint(process.PlainProcess().run({run!r}).reason, process.PlainProcess().gaps)"
+    return subprocess.Popen([*prefix, sys.executable, "-c", code], stdout=subprocess.PIPE, text=True)
+
+
+def test_processes_end_when_the_runner_is_killed(tmp_path):
+    with start_runner(run_of(tmp_path, DAEMON + "time.sleep(60)")) as runner:
+        wait_until(lambda: os.listdir(tmp_path / "model"))
+        runner.kill()
+    wait_until(lambda: not is_daemon_alive(tmp_path), seconds=10)
+
+
+@pytest.mark.parametrize("family", ["AF_INET", "AF_INET6"])
+def test_network_is_closed(tmp_path, family):
+    assert (
+        "Address family not supported" in PlainProcess().run(run_of(tmp_path, f"socket.socket(socket.{family})")).reason
+    )
+
+
+@pytest.mark.skipif(not landlock.version(), reason="this machine has no Landlock")
+@pytest.mark.parametrize("access", ["'/../secret'", "'/../new', 'w'", "'/../input/data/train/rows.csv', 'a'"])
+def test_other_files_are_closed(tmp_path, access):
+    assert "PermissionError" in PlainProcess().run(run_of(tmp_path, f"open(model + {access})")).reason
+
+
+def test_spelt_out_path_names_the_variables(tmp_path):
+    assert "SM_CHANNEL_TRAIN" in PlainProcess().run(run_of(tmp_path / "a", "open('/opt/' 'ml/input/rows.csv')")).reason
+    assert "SM_CHANNEL" not in PlainProcess().run(run_of(tmp_path / "b", "open(sys.argv[2][7:] + 'x')")).reason
+
+
+def test_without_landlock_writing_past_a_mount_fails_the_run(tmp_path):
+    run = run_of(tmp_path, f"time.sleep(0.05); os.makedirs('{tmp_path}/inside/weights')")
+    run = replace(run, mounts=(Mount(tmp_path / "model", f"{tmp_path}/inside", writable=True),))
+    said, _ = start_runner(
+        run, sys.executable, ROOT / "tools/without_namespaces.py", "--without-landlock"
+    ).communicate()
+    assert "SM_MODEL_DIR" in said
+    assert "the kernel lacks Landlock" in said
+
+
+def test_bubblewrap_stays_the_choice_where_it_works(monkeypatch):
+    monkeypatch.setenv("POLYSHARE_TRUST_ALL_CODE", "1")
+    assert choose("uv:", trusted=True) == bubblewrap.probe()
