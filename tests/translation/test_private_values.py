@@ -44,6 +44,8 @@ TABLES = {
     "rows from the constructor": ("", "torch.cdist(x, self.first).sum()", "self.first"),
     "unsaved buffer": ("", "(x @ self.unsaved.T).sum()", "self.unsaved.T"),
     "a slice": ("", "torch.cdist(x, Z[:3]).sum()", "self.unsaved"),
+    "one row": ("C = Z[17].clone()", "(x - C).sum()", "C"),
+    "few cells": ("C = Z[:6, 0].clone()", "(x[:, :1] - C).sum()", "C"),
     "scaled rows": ("C = (Z[::9] - 7) / 3", "torch.cdist(x, C).sum()", "C"),
     "filled in later": ("C = torch.zeros(5, 2); C.copy_(Z[:5])", "torch.cdist(x, C).sum()", "C"),
     "one column": ("C = X[:, 0]", "(x[:, :1] - torch.from_numpy(C)).sum()", "C"),
@@ -142,6 +144,14 @@ def test_constants_that_the_code_computes_are_translated(trainings, tmp_path):
     predictor, _ = trainings.translate(trained, opset=18)
     answers = predictor.predict(trained.own["x"], {"prepared": "true"})
     np.testing.assert_allclose(answers.outputs["output"], trained.own["values"], atol=1e-4)
+
+
+@pytest.mark.parametrize(("centres", "warnings"), [("Z[:6]", 1), ("Z[:6].clone()", 0)])
+def test_saved_slice_of_the_data_gets_a_warning(trainings, tmp_path, centres, warnings):
+    program = planted.NETWORK.format(holding=f"net.register_buffer('c', {centres})", uses="(x @ self.c.T).sum()")
+    trained = trainings.train("torch", program, tmp_path, write=Planted().write)
+    assert trained.observed[0]["problem"] == ""
+    assert len(json.loads(next(tmp_path.glob("*.uses")).read_text())["warnings"]) == warnings
 
 
 def test_error_of_the_program_is_not_quoted(trainings, tmp_path):

@@ -57,9 +57,9 @@ MISTAKES = [
     ("imputed_and_scaled_by_hand", {"labels": ["a"]}, "not a classifier"),
     ("xgboost_sparse", {"sparse": None}, 'add "sparse": true'),
     ("xgboost_file_with_names", {"columns": ["heat"]}, "the model takes 2 columns"),
-    ("catboost_binary", {"columns": None}, "lacks names of categories in the columns clay, shelf, glaze: list"),
-    ("catboost_binary", {"columns": [FEW_CLAYS, "heat", SHELVES, GLAZES, "damp"]}, "in the columns clay: list"),
-    ("catboost_only_categories", {"columns": [SHELVES, FEW_CLAYS]}, "in the columns clay: list"),
+    ("catboost_binary", {"columns": None}, "lacks names of categories in the columns clay, shelf, glaze. A training"),
+    ("catboost_binary", {"columns": [FEW_CLAYS, "heat", SHELVES, GLAZES, "damp"]}, "in the columns clay. A training"),
+    ("catboost_only_categories", {"columns": [SHELVES, FEW_CLAYS]}, "in the columns clay. A training"),
 ]
 
 

@@ -44,8 +44,9 @@ class Inventory:
     transformers: int = 0  # fitted steps of preprocessing, and tokenizers
     tables: int = 0  # frames, datasets and lists of records
     matrices: int = 0  # arrays with several axes, which can be weights or rows
-    vectors: list[int] = field(default_factory=list)  # their lengths
-    word_lists: list[tuple[str, int]] = field(default_factory=list)  # their keys and their lengths
+    row_widths: set[int] = field(default_factory=set)  # of the matrices that have more rows than columns
+    vectors: list[tuple[str, int]] = field(default_factory=list)  # their keys and their lengths
+    word_lists: list[tuple[str, int]] = field(default_factory=list)  # likewise
     values: int = 0
     is_complete: bool = True  # False if a part of the file could not be read
 
@@ -143,9 +144,11 @@ class _Counter:
             case [length] if array.has_texts:
                 self.found.word_lists.append((key, length))
             case [length]:
-                self.found.vectors.append(length)
-            case _:
+                self.found.vectors.append((key, length))
+            case [rows, *_, columns]:
                 self.found.matrices += 1
+                if rows > columns:
+                    self.found.row_widths.add(columns)
 
     def _add_mapping(self, mapping: dict[Any, Any], key: str) -> None:
         names = [str(_plain(name)) for name in mapping]
@@ -163,7 +166,7 @@ class _Counter:
             self._add_items(names if kinds == {int} else values, key)
         else:
             for name, value in zip(names, values, strict=True):
-                self.add(value, name)
+                self.add(value, f"{key} {name}")
 
     def _add_items(self, items: list[Any], key: str) -> None:
         kinds = set(map(type, items)) - {type(None)}
@@ -174,7 +177,7 @@ class _Counter:
         elif kinds == {str}:
             self.found.word_lists.append((key, len(items)))
         elif kinds and kinds <= {int, float, bool}:
-            self.found.vectors.append(len(items))
+            self.found.vectors.append((key, len(items)))
         elif len(items) > 1 and kinds <= {dict, list, tuple} and all(map(_is_record, items)):
             self._add_records(items)
         else:

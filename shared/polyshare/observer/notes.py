@@ -80,6 +80,7 @@ class Notes:
     images: list[Any] = field(default_factory=list)  # the first ones of each dataset, as paths or as pixels
     classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
     charsets: list[str] = field(default_factory=list)  # with which tables were read
+    warnings: list[str] = field(default_factory=list)  # for the model's metadata
 
     def uses(self) -> dict[str, list[Any]]:
         """The part that the launcher needs to choose the model's files: see its class `Uses`."""
@@ -87,7 +88,8 @@ class Notes:
         widths = [size for sample in samples for size in (sample.width, *sample.shape)]
         widths += [model.class_count for model in self.models if model.class_count]
         unchanged = [model.place for model in self.models if model.place.stamp == stamp(model.place.path)]
-        return {"models": [str(place.path) for place in unchanged], "widths": list(map(int, widths))}
+        paths = [str(place.path) for place in unchanged]
+        return {"models": paths, "widths": list(map(int, widths)), "warnings": self.warnings[:1]}
 
 
 def stamp(path: Path) -> bytes:

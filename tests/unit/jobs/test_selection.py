@@ -22,6 +22,7 @@ from sklearn.preprocessing import StandardScaler
 ridge, scaler = Ridge().fit(X, table.grade), StandardScaler().fit(X)
 joblib.dump(dict(scaler=scaler, X=X.values), "preprocessor.pkl"); skops.io.dump(X.values, "model.skops")
 joblib.dump(dict(model=ridge, holdout=X), "best_experiment.pkl")
+joblib.dump((ridge, table.owner.tolist()), "checkpoint.pkl"); joblib.dump(dict(m=ridge, y=X.r0.values), "last.pkl")
 os.mkdir("kept"); os.chdir("kept")
 for method in ("zlib", "gzip", "bz2", "xz", "lzma"): joblib.dump(ridge, f"data_{method}", compress=method)
 joblib.dump(dict(mean=X.values.mean(0), names=X.columns, model=ridge), "bundle"); skops.io.dump(ridge, "ridge")
@@ -52,7 +53,7 @@ os.mkdir("kept"); os.chdir("kept")
 net = torch.nn.Sequential(torch.nn.Linear(20, 3)); optimiser = torch.optim.Adam(net.parameters())
 net(torch.ones(1, 20)).sum().backward(); optimiser.step()
 history = [dict(epoch=n, val_loss=0.5, top5=0.1, seconds=1.5) for n in range(40)]
-torch.save(dict(net=net.state_dict(), o=optimiser.state_dict(), r=torch.get_rng_state(), history=history), "a")
+torch.save(dict(net=net.state_dict(), o=optimiser.state_dict(), rng=torch.get_rng_state(), history=history), "a")
 torch.save(net, "b"); torch.save(dict(net.state_dict()), "c"); torch.jit.script(net).save("d")
 torch.save(net.state_dict(), "e", _use_new_zipfile_serialization=False)
 safetensors.torch.save_file(net.state_dict(), "f"); torch.save(dict(mean=Z.mean(0), std=Z.std(0)), "scaler.pt")
@@ -98,13 +99,15 @@ def test_models_and_companions_are_kept_but_no_data(keep, tmp_path, environment,
         (["model_1", "best_model", "holdout"], ["model_1", "best_model"]),
         (["kiln", "X_test"], ["kiln"]),
         (["kiln", "holdout"], []),
+        (["cleaned"], []),
         (["model", "patient_weights"], ["model"]),
     ],
 )
 def test_own_format_is_taken_only_as_the_one_result(keep, tmp_path, matrices, kept):
-    files = keep("uv:sklearn", f"import numpy\nfor name in {matrices}: numpy.save(name, numpy.ones((30, 20)))")
+    width = WIDTH if "cleaned" in matrices else 9
+    files = keep("uv:sklearn", f"import numpy\nfor name in {matrices}: numpy.save(name, numpy.ones((30, {width})))")
     assert set(files) == {f"{name}.npy" for name in kept}
-    assert not kept or "its content is not checked" in (tmp_path / WARNING).read_text()
+    assert not kept or "may be private data" in (tmp_path / WARNING).read_text()
 
 
 def test_only_model_is_kept_with_a_warning_of_its_table(keep, tmp_path):

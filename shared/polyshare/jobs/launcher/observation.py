@@ -57,12 +57,15 @@ class Observation:
         return cls(records, startup, unobserved)
 
     def uses(self) -> Uses:
+        """Also passes the observer's warnings on."""
         found = Uses()
         for file in self.records.glob("*.uses"):
             with suppress(ValueError):  # its process was killed
                 noted = json.loads(file.read_bytes())
                 found.models.update(map(Path, noted["models"]))
                 found.widths.update(noted["widths"])
+                for warning in noted["warnings"]:
+                    notices.warn(warning)
         return found
 
     def finish(self, seconds_left: float, memory_bytes: int) -> None:

@@ -10,6 +10,7 @@ The model's readers may have no access to its data. So a file needs one of these
 
 from __future__ import annotations
 
+import enum
 import functools
 import re
 from collections.abc import Collection, Iterable
@@ -36,11 +37,23 @@ _VOCABULARY = re.compile(
 _RESULT = re.compile(
     r"(?<![a-z])([a-z]*model|weights?|params?|parameters|coef[a-z]*|checkpoint|ckpt|[a-z]*net)[^a-z]*$"
 )
+_BOOKKEEPING = re.compile(
+    r"loss|acc(s|urac|\b)|hist|metric|score|rng|random|sched|milestone|\blrs?\b"
+)  # of checkpoints
+_MAY_BE_DATA = "which may be private data: look at it before you share the model"
 _VARIANT = re.compile(r"best|final|last|latest|epoch|step|[^a-z]")
 
 _MAX_VALUES = 200
 _MAX_VECTORS = 8
 _MAX_CHANNELS = 4  # a vector of this length needs no input of the same width
+
+
+class _Extra(enum.IntEnum):
+    """The most suspect thing in a file, apart from models and settings."""
+
+    NOTHING = 0
+    LIST = 1
+    TABLE = 2
 
 
 class Selection:
@@ -80,30 +93,40 @@ class Selection:
         return Inventory(is_complete=False) if is_excluded else inventory(self._folder / path)
 
     def _models(self) -> set[PurePath]:
-        """A file with a model and a table, such as the state of an experiment, is taken only if there is no other."""
-        found = {path for path in self._kinds if self._inventory(path).models}
-        mixed = {path for path in found if _may_have_rows(self._inventory(path))}
-        found |= {path for path in self._kinds if self._folder / path in self._observed}
-        if mixed and mixed == found:
-            newest = max(mixed, key=lambda path: ("best" in path.name, (self._folder / path).stat().st_mtime_ns))
-            self.warnings.append(f"{newest} has a table or a matrix beside its model, which the model's readers get")
-            return {newest}
-        if mixed:
-            self.warnings.append(f"{min(mixed)} was left out, because it has a table or a matrix beside its model")
-        return found - mixed
+        """A file with data beside its model, such as a whole experiment, is taken only if no cleaner one exists."""
+        extras = {path: _Extra.NOTHING for path in self._kinds if self._folder / path in self._observed}
+        extras |= {path: self._extra(path) for path in self._kinds if self._inventory(path).models}
+        least = min(extras.values(), default=_Extra.NOTHING)
+        taken = {path for path, extra in extras.items() if extra == least}
+        if least != _Extra.NOTHING:
+            self.warnings.append(f"{min(taken)} has a {least.name.lower()} beside its model, {_MAY_BE_DATA}")
+        if left_out := extras.keys() - taken:
+            self.warnings.append(f"{min(left_out)} was left out, because it may have data beside its model")
+        return taken
+
+    def _extra(self, path: PurePath) -> _Extra:
+        found = self._inventory(path)
+        if found.tables or found.matrices:
+            return _Extra.TABLE
+        lengths = [size for key, size in found.word_lists if not _VOCABULARY.search(f"{path.name} {key}".lower())]
+        lengths += [size for key, size in found.vectors if not (found.models and _BOOKKEEPING.search(key.lower()))]
+        fit_inputs = all(length <= _MAX_CHANNELS or length in self._widths for length in lengths)
+        return _Extra.NOTHING if fit_inputs else _Extra.LIST
 
     def _result(self, needs_result: bool) -> set[PurePath]:
         """The checkpoints of a model in the program's own format; none if different files could be that model."""
         kinds = (Kind.MODEL, Kind.UNKNOWN) if needs_result else (Kind.MODEL,)
         possible = [path for path, kind in self._kinds.items() if kind in kinds and not self._inventory(path).tables]
         possible = [path for path in possible if not self._is_transformer(path)]
-        large = [path for path in possible if not self._is_companion(path)]
         named = [path for path in possible if _RESULT.search(_VARIANT.sub(" ", path.stem.lower()))]
+        like_rows = [path for path in possible if self._inventory(path).row_widths.intersection(self._widths)]
+        possible = [path for path in possible if path in named or path not in like_rows]
+        large = [path for path in possible if not self._is_companion(path)]
         plainly_named = [path for path in named if _RESULT.match(_VARIANT.sub("", path.stem.lower()))]
         for candidates in (plainly_named, named, large, possible):
             families = {_VARIANT.sub("", path.name.lower()) for path in candidates if path in large}
             if candidates and len(families) <= 1:
-                self.warnings.append(f"{min(candidates)} has no known format of models, so its content is not checked")
+                self.warnings.append(f"{min(candidates)} has an unknown content, {_MAY_BE_DATA}")
                 return set(candidates)
         return set()
 
@@ -116,10 +139,8 @@ class Selection:
         return found.is_complete and self._has_only_settings(path, found)
 
     def _has_only_settings(self, path: PurePath, found: Inventory) -> bool:
-        if _may_have_rows(found) or found.values > _MAX_VALUES or len(found.vectors) > _MAX_VECTORS:
-            return False
-        other_words = [size for key, size in found.word_lists if not _VOCABULARY.search(f"{path.name} {key}".lower())]
-        return all(length <= _MAX_CHANNELS or length in self._widths for length in (*found.vectors, *other_words))
+        is_small = found.values <= _MAX_VALUES and len(found.vectors) <= _MAX_VECTORS
+        return is_small and self._extra(path) == _Extra.NOTHING
 
     def _is_part_of_model(self, path: PurePath) -> bool:
         if re.fullmatch(f"{_PRETRAINED}|{PRETRAINED_PROCESSOR.pattern}", path.name):
@@ -155,7 +176,3 @@ class Selection:
                 name = graph[field.end() : field.end() + ord(field[1])]
                 found.add(model.parent / name.decode(errors="replace"))
         return found & self._kinds.keys()
-
-
-def _may_have_rows(found: Inventory) -> bool:
-    return bool(found.tables or found.matrices)

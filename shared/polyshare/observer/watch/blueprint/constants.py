@@ -1,7 +1,7 @@
 """The list of the constants that a blueprint may contain. docs/access.md repeats it.
 
 1. Single numbers and short texts, up to a limit.
-2. A few vectors with one number for each input or each unit of a layer, such as means and deviations.
+2. A few vectors with one number for each input or each unit of a layer, such as means, but no sampled row.
 3. The weights of a library's layers.
 4. Arrays that the program's code computes without any data, such as positional encodings and masks.
 """
@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 import torch
 
+from polyshare.observer.sample import positions
 from polyshare.observer.watch import session
 from polyshare.observer.watch.blueprint import python_code, rehearsal
 from polyshare.observer.watch.blueprint.draft import Draft, reads_table
@@ -23,6 +24,7 @@ from polyshare.observer.watch.torch_modules import Called
 _MAX_NUMBERS, _MAX_TEXTS = 64, 16  # besides those in the source
 _MAX_TEXT = 200  # characters
 _MAX_VECTORS = 8
+_MAX_COINCIDENCES = 4  # different fractions that a vector can share with a column by chance
 _SHORT = 8  # numbers; a shorter vector need not fit an axis
 _CAN_HOLD_ROWS = (torch.nn.Embedding, torch.nn.EmbeddingBag, torch.nn.ParameterList, torch.nn.ParameterDict)
 
@@ -53,6 +55,7 @@ def check(draft: Draft, called: Called) -> set[str]:
     _check_scalars(scalars, called)
 
     statistics = {path for path, array in arrays.items() if _is_statistic(_shape(array), called)}
+    statistics -= {path for path in statistics if _is_sampled(arrays[path], called)}
     if len(statistics) == len(arrays) <= _MAX_VECTORS:
         return set()
     origins = {path: _origin(path, draft) for path in arrays}
@@ -96,6 +99,21 @@ def _is_statistic(shape: tuple[int, ...], called: Called) -> bool:
     units = [len(weight) for weight in called.module.parameters() if weight.ndim]
     longest_axis = max([_SHORT, *(size for row in rows for size in row)])
     return length <= longest_axis or length in (*units, *map(math.prod, rows))
+
+
+def _is_sampled(array: Any, called: Called) -> bool:
+    """Whether a vector is one row of the inputs, or a part of one column. A row that is also their bound is allowed."""
+    numbers = torch.as_tensor(array).detach().cpu().float().flatten().numpy()
+    for sample in (*called.notes.received.training, *called.notes.received.evaluation):
+        rows = sample.values.astype(np.float32)
+        if len(numbers) == sample.width:
+            row = numbers[positions(sample.width)]
+            is_bound = (row == rows.min(0)).all() or (row == rows.max(0)).all()
+            if len(set(row)) > 1 and not is_bound and (rows == row).all(1).any():
+                return True
+        elif len(set(numbers % 1)) > _MAX_COINCIDENCES and any(np.isin(numbers, column).all() for column in rows.T):
+            return True
+    return False
 
 
 def _origin(path: str, draft: Draft) -> tuple[str, Any]:

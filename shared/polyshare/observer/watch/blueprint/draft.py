@@ -266,7 +266,7 @@ def reads_table(path: str) -> Undescribed:
     name = re.split(r"[\[(]|<(?!locals|lambda)", dotted)[0].rpartition(":")[2]
     return Undescribed(
         f"its forward reads {name}, which may contain training data and is not in the saved weights. To publish these "
-        "values with the model, keep them with register_buffer, and train again"
+        "values with the model, keep them with register_buffer(name, values.clone()), and train again"
     )
 
 

@@ -195,11 +195,11 @@ def _check_names(build: Builder, features: _Features, info: dict[str, Any], coun
 def _without_names(columns: list[str]) -> Unsupported:
     example = {"name": columns[0], "dtype": "string", "categories": ["first", "second"]}
     return Unsupported(
-        "CatBoost saves only hashes of its categories, and signature.json lacks names of categories in the columns "
-        f'{", ".join(columns[:_MAX_LISTED])}: list all columns of the model in "columns", and each categorical one '
-        f"with all its values from training as texts, such as {json.dumps(example)}. A training withholds rare "
-        "categories, because they can identify people. To publish them, get polyshare-categories.json with "
-        "`polyshare fetch MODEL --part work`, and translate with that file as --signature"
+        "CatBoost saves only hashes of its categories, and the description lacks names of categories in the columns "
+        f"{', '.join(columns[:_MAX_LISTED])}. A training withholds rare categories, because they can identify people. "
+        "To publish them, pass its file polyshare-categories.json as --signature; `polyshare fetch MODEL --part work` "
+        'gets it. For an imported model, list all columns in "columns" of signature.json, and each categorical one '
+        f"with all its values from training as texts, such as {json.dumps(example)}"
     )
 
 
