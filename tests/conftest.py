@@ -81,6 +81,13 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return None
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Say why tests were skipped on a machine without namespaces, such as a container."""
+    reasons = [str(report.longrepr) for report in terminalreporter.stats.get("skipped", ())]
+    if count := sum(bool(re.search("namespaces|small disk", reason)) for reason in reasons):
+        terminalreporter.write_line(f"{count} tests were skipped because this machine refuses namespaces or mounts")
+
+
 def pytest_collection_finish() -> None:
     """Keep the garbage collector away from the imported modules: each full collection would take a second."""
     gc.freeze()

@@ -122,6 +122,7 @@ def test_invalid_database_file_is_reported_without_traceback(tmp_path: Path) -> 
         migrate.upgrade(f"sqlite:///{tmp_path}/catalogue.sqlite")
 
 
+@pytest.mark.slow
 def test_upgrade_command_migrates_and_prints_revisions(tmp_path: Path) -> None:
     url = f"sqlite:///{tmp_path}/catalogue.sqlite"
     command = [sys.executable, "-m", "polyshare.catalogue", "upgrade"]

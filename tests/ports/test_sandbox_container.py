@@ -17,6 +17,8 @@ from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Mount, Prepared, Run
 from tests.support.paths import CACHE, ROOT
 
+pytestmark = pytest.mark.slow
+
 MIB = 1024**2
 LIMITS = Limits(memory_bytes=200 * MIB, processes=40, wall_seconds=20, disk_bytes=64 * MIB, files=1000)
 SCRIPT = "/opt/ml/input/run.sh"

@@ -12,6 +12,7 @@ from tests.seeded.simulation.history import play
 HISTORIES = 10  # `make test-simulation` plays 10,000
 
 
+@pytest.mark.slow
 def test_random_histories_keep_all_invariants() -> None:
     outcomes = [play(seed) for seed in range(HISTORIES)]
     failed = {outcome.seed: outcome.problems[:3] for outcome in outcomes if outcome.problems}

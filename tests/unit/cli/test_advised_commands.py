@@ -36,6 +36,8 @@ from tests.support.machine import Machine, polyshare_command
 from tests.support.paths import ROOT
 from tests.support.served_model import FILES, REF
 
+pytestmark = pytest.mark.slow
+
 MODULES = (
     "serving/**/*.py",
     "client/copies.py",

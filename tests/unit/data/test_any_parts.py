@@ -77,6 +77,7 @@ def outcomes(content, size, expected):
     ]
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(files(), st.sampled_from([1, 1500, 4000]), st.booleans())
 def test_any_file_is_the_same_whole_and_in_parts(content, size, every_row):

@@ -15,6 +15,9 @@ from tests.support.encoded import inputs
 from tests.support.seed import SEED
 from tests.translation.tables import generator, loggers
 
+# Users get pandas's default format of dates in JSON, so the test keeps it.
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:The default formatting of datetime")]
+
 CASES = int(os.environ.get("SLICED_TABLES", "40"))
 # The only causes for which rows may be refused, as parts of their messages.
 CAUSES = ("is a number without a unit", "looks like a Unix time in", "can mark decimals or thousands")
@@ -37,7 +40,7 @@ def with_pandas(saved, content):
         return pd.read_parquet(io.BytesIO(content))
     if saved.name.endswith(".jsonl"):
         return pd.read_json(io.BytesIO(content), lines=True)
-    return pd.read_csv(io.BytesIO(content), float_precision="round_trip", **saved.options)
+    return pd.read_csv(io.BytesIO(content), **saved.options)
 
 
 def forms(saved, content):

@@ -7,6 +7,8 @@ import pytest
 from tests.support.measurements import csv, drift, meter, ordinary, patients
 from tests.support.parcels import read
 
+pytestmark = pytest.mark.slow
+
 ROWS = 120  # of a machine
 
 

@@ -94,6 +94,7 @@ RANKED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("population", RANKED)
 def test_intervals_of_rankings_and_of_the_positive_class_cover_the_true_metrics(population):
     chance, draw = np.random.default_rng(0), RANKED[population]

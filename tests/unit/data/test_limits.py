@@ -43,6 +43,7 @@ def test_file_past_a_limit_is_refused_under_a_cap(name, tmp_path):
     assert message in done.stdout, done.stderr
 
 
+@pytest.mark.slow
 def test_wide_table_and_long_cell_are_read(tmp_path):
     rows = [["x" * 2 * MIB if n == 1 else "y", *[n + 0.5] * 5000, n % 2] for n in range(4)]
     found, _ = read(tmp_path, text(rows, [f"gene {n}" for n in range(5002)]), drop="gene 0")
@@ -72,6 +73,7 @@ print(len(read(sys.stdin.buffer.read())[0].columns), peak() - before)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WIDE_BODIES)
 def test_short_file_with_many_columns_takes_little_time_and_memory(name):
     body = "\n".join(WIDE_BODIES[name])

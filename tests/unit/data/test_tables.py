@@ -87,6 +87,7 @@ def test_ordinary_file_gives_the_rows_of_a_clean_one(name, tmp_path):
     assert notice in report
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(200))
 def test_table_in_a_random_dialect_is_read_back(seed, tmp_path):
     chance = random.Random(seed)

@@ -33,6 +33,7 @@ COUNTERS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", SORTED)
 @pytest.mark.parametrize("counter", COUNTERS)
 @pytest.mark.parametrize("name", ["id", "No.", "ticket"])
@@ -91,6 +92,7 @@ STATES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
 @pytest.mark.parametrize("name", ["pump", "battery", "motor", "device", "user", "unit"])
 @pytest.mark.parametrize("log", [False, True], ids=["table", "log"])
@@ -157,6 +159,7 @@ STAMPS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spelling", STAMPS)
 def test_timestamp_gives_the_same_features_and_split_in_any_spelling(spelling, tmp_path):
     frame = drift().sample(frac=1, random_state=0).rename(columns={"at": "measured"})

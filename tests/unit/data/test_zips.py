@@ -49,6 +49,7 @@ def large_dictionary():
     return data
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("suffix", "make", "outcome"),
     [

@@ -96,6 +96,7 @@ HEAVY = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", HEAVY)
 def test_unpacking_stays_under_a_cap_on_memory(kind, tmp_path):
     make, outcome = HEAVY[kind]

@@ -63,6 +63,7 @@ def faults(model, doors, size, seed):
             yield f"evaluate: an error of {error} in {count} rows"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("kind", forms.BY_MODEL)
 def test_every_form_gets_the_right_answers_at_every_door(opened, kind, size):

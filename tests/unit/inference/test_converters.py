@@ -75,6 +75,7 @@ def outcome(predict, *arguments):
     return {name: (array.dtype, array.tolist()) for name, array in answers.outputs.items()}, notices
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
 @pytest.mark.parametrize("count", [100, pytest.param(2000, marks=pytest.mark.exhaustive)])
 def test_objects_and_files_agree(name, count, tmp_path):

@@ -253,6 +253,7 @@ def test_refusals_have_a_code_and_name_the_cause(run, files, others, expected):
     assert refusal(run, files, **others).startswith(expected)
 
 
+@pytest.mark.slow
 def test_program_writes_the_same_bytes_each_time_or_the_failure(tmp_path):
     model, data = shutil.copytree(STORED, tmp_path / "model"), write(tmp_path / "data", {"a.csv": text(ROWS)})
     write(tmp_path, {"options.json": json.dumps(options(RULES, by="town", header=True))})

@@ -67,6 +67,7 @@ def launch(tmp_path, files, program, **parameters):
     return subprocess.check_output(command, env=os.environ | variables, cwd=tmp_path, text=True).splitlines()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SOURCES)
 def test_program_finds_its_modules(tmp_path, name):
     files, program, imports = SOURCES[name]

@@ -75,6 +75,7 @@ def test_open_inference_has_the_query_and_the_parameters_of_its_body(late):
     assert infer(UNSURE, parameters={"dates": "dmy", "priority": 1})["outputs"] == infer(PLAIN)["outputs"]
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")  # MLflow's own
 def test_mlflow_has_params(late):
     import mlflow.pyfunc

@@ -18,6 +18,8 @@ from tests.support.followers import follower_of, poll, polled
 from tests.support.lying_registry import lying_registry
 from tests.support.served_model import REF
 
+pytestmark = pytest.mark.slow
+
 
 def watcher(late, command):
     link = Link(late.home / "late", Hook(command, retry_seconds=0.01))

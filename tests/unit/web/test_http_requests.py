@@ -170,6 +170,7 @@ def conforms(operation: str, status: int, value: Any) -> None:
     Draft202012Validator(schema).validate(value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("function", "name"), EXAMPLES, ids=[f"{f}.{n}" for f, n in EXAMPLES])
 def test_example_request_gets_its_response_and_events(request: pytest.FixtureRequest, function: str, name: str) -> None:
     reads = name != "event" and ROUTES[f"{function}.{name}"][1] == "get"

@@ -18,6 +18,8 @@ from polyshare.errors import Conflict, Mismatch, PolyshareError
 from tests.support.folders import Meanwhile, read, write
 from tests.support.world import ADMIN, BOB
 
+pytestmark = pytest.mark.slow
+
 OLD = {"changed": "<old>", "dropped": "<dropped>", "same": "<same>"}
 NEW = {"changed": "<new>", "same": "<same>", "added": "<added>"}
 PACKED = {f"many/{number}": f"<{number}>" for number in range(packs.FEWEST)}

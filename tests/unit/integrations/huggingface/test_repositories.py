@@ -21,6 +21,8 @@ from tests.support.hub_client import Hub, file, large, line
 from tests.support.packed import SMALL, Packed
 from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
 
+pytestmark = pytest.mark.slow
+
 BIG = bytes(range(256)) * (SMALLEST_PART // 256) + b"and a bit"
 
 

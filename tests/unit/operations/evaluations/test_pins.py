@@ -13,6 +13,8 @@ from tests.support.scored_models import add_bad_model, add_model, add_rows, eval
 from tests.support.scored_models import translation as translation_files
 from tests.support.world import ADMIN, ALICE, CAROL, World
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def world(database):

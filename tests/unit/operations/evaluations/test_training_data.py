@@ -9,6 +9,8 @@ from tests.support.parcels import HEADER, changed, from_german_excel, parcels, p
 from tests.support.scored_models import ROWS, add_model, add_rows, evaluate, translation
 from tests.support.world import CAROL, World
 
+pytestmark = pytest.mark.slow
+
 NEW = parcels(60, 9)
 
 

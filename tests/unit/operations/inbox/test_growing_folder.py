@@ -21,6 +21,8 @@ from tests.support.real_ingest import RealIngest
 from tests.support.seed import SEED
 from tests.support.world import ADMIN, ALICE, CAROL, World
 
+pytestmark = pytest.mark.slow
+
 FOLDER = "acme/meters/"
 MANY = {f"{number:04}.csv": b"%d\n" % number * 400 for number in range(300)}
 

@@ -352,6 +352,7 @@ def test_packs_and_their_files_have_a_size_limit() -> None:
         list(FileList.read(listed))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["right", "private", "shifted", "damaged", "too long"])
 def test_a_patch_replaces_an_upload_only_if_it_gives_the_declared_pack(world: World, tmp_path: Path, case: str) -> None:
     old = Packed(tmp_path / "old", SMALL)
