@@ -86,6 +86,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     reasons = [str(report.longrepr) for report in terminalreporter.stats.get("skipped", ())]
     if count := sum(bool(re.search("namespaces|small disk", reason)) for reason in reasons):
         terminalreporter.write_line(f"{count} tests were skipped because this machine refuses namespaces or mounts")
+    if count := sum("ssh-keygen" in reason for reason in reasons):
+        terminalreporter.write_line(f"{count} tests of signatures were skipped because ssh-keygen is not installed")
 
 
 def pytest_collection_finish() -> None:

@@ -1,9 +1,12 @@
 """A registry on a machine without namespaces and without Landlock, where a job could write the user's files."""
 
+import json
 import pickle
 import sys
 
+import httpx
 import pytest
+from huggingface_hub import HfApi
 
 from tests.support.folders import write
 from tests.support.machine import Machine, choose_port
@@ -44,6 +47,8 @@ def test_own_script_goes_the_whole_way(machine):
         model = client.load("local/reader")
         client.fetch("local/reader", machine.home / "reader")
     assert (model.predictor.preprocessing, model.predict(ROOT / "examples/digit.csv").outputs["label"]) == ("raw", [2])
+    machine.polyshare("run", "local/reader", "--input", str(ROOT / "examples/digit.csv"))
+    machine.polyshare("evaluate", "local/reader", "--dataset", "local/digits", "--wait")
     assert "the kernel lacks Landlock" in machine.polyshare("verify", "reader").stdout
     assert machine.json("reproduce", "local/reader")["found"]["outcome"] == "MATCH"
     check_refused(machine, "reproduce", "local/reader", environ=as_bob(machine))
@@ -54,6 +59,22 @@ def test_another_users_training_is_refused(machine):
     check_refused(machine, "model", "add", "--like", "local/bobs@1", "--follow")
     for version in ("local/bobs@1", "local/bobs@2"):
         check_refused(machine, "model", "add", "--like", version, "--trial")
+
+
+def test_http_the_page_and_the_hub_get_the_same_refusal(machine):
+    url = machine.state["url"].removesuffix("/{function}")
+    token = json.loads((machine.home / "bob.json").read_text())["token"]
+    training = {"dataset": "local/digits", "image": "uv:sklearn"}
+    with httpx.Client(base_url=url, headers={"authorization": f"Bearer {token}"}, trust_env=False) as http:
+        source = {"source": ("train.py", (machine.home / "marking/train.py").read_bytes())}
+        http.post("/register_model/", data={**training, "name": "form"}, files=source).raise_for_status()
+        assert http.post("/page/train", data={**training, "name": "page"}).is_redirect
+    for name in ("form", "page"):
+        check_refused(machine, "status", f"local/{name}", "--follow")
+    hub = HfApi(f"{url}/hf", token=machine.client().profile.token)
+    hub.create_repo("local/hub")
+    hub.upload_file(path_or_fileobj=b"\x80\x04sklearn.svm", path_in_repo="model.pkl", repo_id="local/hub")
+    check_refused(machine, "translate", "local/hub", "--wait")
 
 
 def test_imported_pickle_is_refused(machine):

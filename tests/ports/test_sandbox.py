@@ -110,7 +110,7 @@ def test_an_attack_is_contained_as_an_ordinary_user(name: str, attack_targets: d
 def test_error_without_user_namespaces_has_the_commands_that_fix_it(attack_targets: dict[str, str]) -> None:
     done = program("powers", json.dumps(attack_targets), namespaces=False)
     assert done.returncode != 0
-    assert "polyshare.errors.Unavailable: no sandbox for Python environments works" in done.stderr
+    assert "no sandbox for Python environments works" in done.stderr
     assert re.search("user.max_user_namespaces=15000|apparmor_parser", done.stderr)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -49,6 +49,7 @@ class ProvenWorld:
     """Writes assets straight to a ledger, without a registry, and makes their documents and proofs."""
 
     environment = ENVIRONMENT  # that job requests name
+    predicate: Mapping[str, Any] = {"times": 1}  # of run records
 
     def __init__(self, folder: Path, ledger: Ledger, signed: Signed = lambda kind, fields, root: fields) -> None:
         folder.mkdir(exist_ok=True)
@@ -164,7 +165,7 @@ class ProvenWorld:
         self.write([Register(record.id, kind, record.encode())])
         result = kept_result = None
         if request is not None:
-            run = {"subject": [], "predicate": {"times": 1}}
+            run = {"subject": [], "predicate": self.predicate}
             measured = {"agreement": "agrees", "max_absolute_difference": 0.5} if kind == Kind.TRANSLATION else {}
             result_metadata = Metadata.seal({"accuracy": 0.97, **measured, **more}, os.urandom)
             provenance = hashlib.sha256(rfc8785.dumps(run)).digest()  # type: ignore[arg-type]

@@ -7,11 +7,18 @@ import random
 import numpy as np
 import pytest
 
+from polyshare.domain.job_request import CONTRACT_REVISION
+from polyshare.jobs import contract
+from polyshare.sandbox import environment, sources
+from polyshare.sandbox.choose import choose
+from polyshare.sandbox.limits import Limits
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support import planted
+from tests.support.folders import write
+from tests.support.paths import CACHE
 from tests.support.planted import Planted
 from tests.support.seed import SEED
-from tests.translation.programs.trainings import Trainings
+from tests.translation.programs.trainings import Trained, Trainings
 
 pytestmark = pytest.mark.slow
 
@@ -194,3 +201,22 @@ def test_only_the_owner_publishes_the_names_that_catboost_needs(trainings, tmp_p
     with pytest.raises(TranslationFailed, match=r"columns owner.*polyshare-categories\.json"):
         trainings.translate(trained)
     check_catboost(trainings, trained, signature=json.loads((tmp_path / "code/polyshare-categories.json").read_text()))
+
+
+@pytest.mark.parametrize("revision", [3, CONTRACT_REVISION])
+def test_environment_of_0_6_0_leaks_only_in_repetitions_and_both_models_translate(trainings, tmp_path, revision):
+    (reference,) = (one for one in json.loads(sources.RELEASED.read_bytes())["0.6.0"] if one.startswith("uv:torch@"))
+    job, data = contract.JobFolders(tmp_path), Planted()
+    job.make()
+    data.write(job.channel("train"))
+    program = planted.NETWORK.format(holding="", uses="X.shape[1]").replace("x - self.unsaved.mean(0)", "x")
+    write(job.code, {"train.py": program.replace("x.detach()", "None").replace("rows, persistent", "None, persistent")})
+    prepared = environment.prepare(reference, CACHE)
+    run = contract.training(
+        prepared, job, contract.Invocation(revision=revision), ["train"], Limits(), tmp_path / "log"
+    )
+    assert choose(reference).run(run).status == "done", run.log.read_text()
+    trained = Trained(tmp_path)
+    assert bool(data.leaks(trained.files())) == (revision == 3)
+    answers = trainings.translate(trained)[0].predict(trained.data)
+    np.testing.assert_allclose(answers.outputs["output"], trained.own["values"], atol=1e-4)

@@ -76,8 +76,8 @@ class CompleteJob(Request):
     work: list[File] = []
     """The rest of a training's working folder. Only readers of the model and of all its inputs can read these files.
 
-    Request their upload URLs with `/working/` before each path. Otherwise, a file of several parts conflicts with another
-    output of the same path and size.
+    Request their upload URLs with `/working/` before each path. Otherwise, a file of several parts conflicts with
+    another output of the same path and size.
     """
     metadata: dict[str, Any] = {}
     run: dict[str, Any] = {}

@@ -10,8 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.isolation.remedy import remedy
-from tests.support.paths import ROOT, SUPPORT
+from tests.support.folders import write
+from tests.support.paths import SUPPORT
 
 ENGINE = """#!/bin/sh
 case "$*" in
@@ -65,11 +67,11 @@ def test_engine_replaces_bubblewrap_with_the_limits_that_it_has(tmp_path: Path, 
     assert ("memory and processes are sampled" in done.stdout) == ("--memory" not in options)
 
 
-def test_demo_stops_with_the_fix_before_it_starts_a_registry(tmp_path: Path) -> None:
-    """The engine starts containers, but Python fails in them."""
-    done = refused(tmp_path, "*writable*) exit 1", str(ROOT / "examples/demo.sh"), "echo", "went on")
-    assert (done.returncode, done.stdout) == (1, "")
-    assert re.search(r"run:\n\n  .*(max_user_namespaces=15000|apparmor_parser)", done.stderr)
+def test_own_jobs_run_as_processes_if_python_fails_in_the_engine(tmp_path: Path) -> None:
+    program = "from polyshare.sandbox.choose import choose; print(choose('uv:', trusted=True).name); choose('uv:')"
+    done = refused(tmp_path, "*writable*) exit 1", sys.executable, "-c", program)
+    assert (done.returncode, done.stdout) == (1, "a process without namespaces\n")
+    assert re.search(r"max_user_namespaces=15000|apparmor_parser", done.stderr)
 
 
 APPARMOR = {"proc/sys/kernel/apparmor_restrict_unprivileged_userns": "1\n"}
@@ -91,3 +93,17 @@ def test_fix_suits_the_machine(tmp_path: Path, files: dict[str, str], installed:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     assert fix in remedy(installed=installed, root=tmp_path)
+
+
+def test_advice_for_a_container_names_the_restriction_of_its_host(tmp_path):
+    write(tmp_path, {".dockerenv": "", "proc/sys/kernel/apparmor_restrict_unprivileged_userns": "1"})
+    assert "apparmor_restrict_unprivileged_userns=0` on its host" in remedy(installed=True, root=tmp_path)
+
+
+def test_old_bubblewrap_is_passed_over(tmp_path, monkeypatch):
+    for version in ("0.6.1", "0.10.0"):
+        write(tmp_path, {f"{version}/bwrap": f"#!/bin/sh\necho bubblewrap {version}"})
+        (tmp_path / version / "bwrap").chmod(0o755)
+    installed = {"/usr/bin": tmp_path / "0.6.1/bwrap", os.path.dirname(sys.executable): tmp_path / "0.10.0/bwrap"}
+    monkeypatch.setattr("shutil.which", lambda _, path: installed.get(path))
+    assert bubblewrap.find() == tmp_path / "0.10.0/bwrap"

@@ -15,6 +15,8 @@ import pytest
 
 from polyshare.api import AssetDocument, Attestation
 from polyshare.client.auth.signing import sign
+from polyshare.domain.assets import Kind
+from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import as_recorded, statement
 from tests.support.attacks import Case
@@ -31,7 +33,7 @@ def claims(
     case = Case(trust_root_document(root), msgspec.to_builtins(world.proven(document)), files)
     report = judge(case, Path(tempfile.mkdtemp(dir=folder)))
     (answer,) = in_javascript([asdict(case)])
-    since = ("newest", "reproduced")
+    since = ("newest", "reproduced", "isolation")
     found = {claim.name: (claim.outcome.value, claim.detail) for claim in report.claims}
     theirs = {name: (outcome, detail) for name, outcome, detail in answer["claims"] if name in since}
     assert theirs.keys() == {name for name in since if name in found}
@@ -117,3 +119,10 @@ def test_signatures_are_checked_and_a_key_counts_once(world: Any, tmp_path: Path
     found = claims(world, tmp_path, world.attested(two, forged))
     assert found["exit"][0] == "1"
     assert "signed something else" in found["reproduced"][1]
+
+
+def test_gaps_of_a_job_without_namespaces_are_shown(world: Any, tmp_path: Path) -> None:
+    sandbox = {"name": PLAIN_PROCESS, "gaps": ["one", "two"]}
+    world.predicate = {"buildDefinition": {"internalParameters": {"sandbox": sandbox}}}
+    model = world.add(Kind.MODEL, "plain", {"a": b"1"}, world.dataset)
+    assert claims(world, tmp_path, model)["isolation"] == ("open", "one; two")

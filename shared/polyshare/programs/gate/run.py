@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 
 from polyshare.inference import Refused, running
+from polyshare.programs import paths
 from polyshare.programs.gate.providers import observed
 
 
@@ -23,6 +24,8 @@ def main() -> None:
     out = Path(args.out)
     try:
         options = json.loads(Path(args.options).read_text("utf-8"))
+        for given in options["inputs"]:
+            given["path"] = str(paths.real(given["path"]))
         found = running.run(observed(Path(args.onnx), options), options, out)
     except Refused as error:
         (out / "failure").write_text(str(error)[:4000], "utf-8")

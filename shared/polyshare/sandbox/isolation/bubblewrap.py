@@ -252,7 +252,7 @@ class _First:
 
 def find() -> Path | None:
     """The installed bubblewrap. The system's comes first: it can create namespaces that other programs are refused."""
-    for folder in ("/usr/bin", "/bin", Path(sys.executable).parent, *os.get_exec_path()):
+    for folder in ("/usr/bin", "/bin", os.path.dirname(sys.executable), *os.get_exec_path()):
         found = shutil.which("bwrap", path=folder)
         if found and not _TOO_OLD.match(_version(Path(found))):
             return Path(found)

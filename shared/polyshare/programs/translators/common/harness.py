@@ -18,6 +18,7 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.programs import paths
 from polyshare.programs.signature import Conversion
 
 Arrays = dict[str, np.ndarray]
@@ -57,7 +58,8 @@ def translate(convert: Convert) -> None:
     out = Path(args.out)
     with _ReportedFailure(out):
         options = json.loads(Path(args.options).read_text("utf-8"))
-        options |= {"out": out, "processor": options.get("processor") and Path(args.model, options["processor"])}
+        processor = options.get("processor")
+        options |= {"out": out, "processor": processor and args.model / paths.real(processor)}
         onnx, signature = convert(Path(args.model), args.file, options)
         (out / "candidate.onnx").write_bytes(onnx)
         signature.caveats = caveats
