@@ -99,7 +99,7 @@ class _Counter:
             case bytes() | bytearray():
                 self.found.is_complete = False
             case single:
-                self.found.values += 1 + len(str(single)) // _VALUE_LENGTH
+                self.found.values += _count_values(single)
 
     def add_text(self, text: str, *, is_prose: bool) -> None:
         lines = [line for line in text.splitlines() if line.strip()]
@@ -173,7 +173,7 @@ class _Counter:
         if kinds == {str} and sum(bool(_ROW.search(item or "")) for item in items) > max(1, len(items) / 2):
             self.found.tables += 1
         elif kinds in ({int}, {str}) and len(items) <= _FEW:
-            self.found.values += len(items)
+            self.found.values += sum(map(_count_values, items))
         elif kinds == {str}:
             self.found.word_lists.append((key, len(items)))
         elif kinds and kinds <= {int, float, bool}:
@@ -200,6 +200,11 @@ class _Counter:
 
 def _plain(value: Any) -> Any:
     return unwrapped(value) if isinstance(value, Instance) else value
+
+
+def _count_values(single: object) -> int:
+    text = str(single)
+    return max(len(re.split(r"[\s,;]+", text)), len(text) // _VALUE_LENGTH)
 
 
 def _cells(record: Any) -> list[Any]:

@@ -20,7 +20,9 @@ from polyshare.model_files import content
 from polyshare.model_files.formats import Format, format_of
 
 _MAX_TEXT = 32 * 1024**2
-_MAX_PICKLE = 64 * 1024**2  # bytes that are held in memory; the arrays of joblib and PyTorch are skipped
+_MAX_PICKLE = 1024**3  # bytes of memory; the arrays of joblib and PyTorch are skipped
+_LARGEST_FRAME = 128 * 1024  # of a pickle; a longer piece is the content of one array or text
+_MEMORY_FACTOR = 32  # bytes of memory for each byte of small objects
 _OLD_TORCH = 0x1950A86A20F9469CFC6C  # the first of four pickles in a file of PyTorch before 1.6
 
 
@@ -182,7 +184,7 @@ class _Limited(io.RawIOBase):
         self._left = _MAX_PICKLE
 
     def readinto(self, buffer: Any) -> int:
-        self._left -= len(buffer)
+        self._left -= len(buffer) * (_MEMORY_FACTOR if len(buffer) <= _LARGEST_FRAME else 1)
         data = self._file.read(len(buffer)) if self._left > 0 else b""
         buffer[: len(data)] = data
         return len(data)

@@ -22,6 +22,8 @@ from sklearn.preprocessing import StandardScaler
 ridge, scaler = Ridge().fit(X, table.grade), StandardScaler().fit(X)
 joblib.dump(dict(scaler=scaler, X=X.values), "preprocessor.pkl"); skops.io.dump(X.values, "model.skops")
 joblib.dump(dict(model=ridge, holdout=X), "best_experiment.pkl")
+pickle.dump((ridge, np.zeros((10**6, 10))), open("large.pkl", "wb"))
+open("args.txt", "w").write(repr(plain["accounts"] + list(table.owner)))
 joblib.dump((ridge, table.owner.tolist()), "checkpoint.pkl"); joblib.dump(dict(m=ridge, y=X.r0.values), "last.pkl")
 os.mkdir("kept"); os.chdir("kept")
 for method in ("zlib", "gzip", "bz2", "xz", "lzma"): joblib.dump(ridge, f"data_{method}", compress=method)
@@ -114,6 +116,11 @@ def test_only_model_is_kept_with_a_warning_of_its_table(keep, tmp_path):
     program = "import joblib, numpy, sklearn.svm; joblib.dump((sklearn.svm.SVC(), numpy.eye(9)), 'all')"
     assert set(keep("uv:sklearn", program)) == {"all"}
     assert "all has a table" in (tmp_path / WARNING).read_text()
+
+
+def test_own_format_can_consist_of_records(keep):
+    program = "import json; json.dump([dict(column='r0', above=0.5)] * 9, open('model.json', 'w'))"
+    assert set(keep("uv:sklearn", program)) == {"model.json"}
 
 
 def test_folder_of_a_model_keeps_only_its_parts(keep):

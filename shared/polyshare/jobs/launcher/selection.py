@@ -37,9 +37,8 @@ _VOCABULARY = re.compile(
 _RESULT = re.compile(
     r"(?<![a-z])([a-z]*model|weights?|params?|parameters|coef[a-z]*|checkpoint|ckpt|[a-z]*net)[^a-z]*$"
 )
-_BOOKKEEPING = re.compile(
-    r"loss|acc(s|urac|\b)|hist|metric|score|rng|random|sched|milestone|\blrs?\b"
-)  # of checkpoints
+# The keys of a checkpoint's own lists.
+_BOOKKEEPING = re.compile(r"loss|acc(s|urac|\b)|hist|metric|score|rng|random|sched|milestone|\blrs?\b")
 _MAY_BE_DATA = "which may be private data: look at it before you share the model"
 _VARIANT = re.compile(r"best|final|last|latest|epoch|step|[^a-z]")
 
@@ -57,7 +56,7 @@ class _Extra(enum.IntEnum):
 
 
 class Selection:
-    """`kinds` has the program's own files, each with the kind that its name suggests. A name can only exclude a file.
+    """`kinds` has the program's own files, each with the kind that its name suggests. The content must fit too.
 
     `observed` are the files in which the observer has found models, and `widths` the possible numbers of inputs.
     """
@@ -116,19 +115,21 @@ class Selection:
     def _result(self, needs_result: bool) -> set[PurePath]:
         """The checkpoints of a model in the program's own format; none if different files could be that model."""
         kinds = (Kind.MODEL, Kind.UNKNOWN) if needs_result else (Kind.MODEL,)
-        possible = [path for path, kind in self._kinds.items() if kind in kinds and not self._inventory(path).tables]
-        possible = [path for path in possible if not self._is_transformer(path)]
+        files = [path for path, kind in self._kinds.items() if kind in kinds and not self._is_transformer(path)]
+        large = {path for path in files if not self._is_companion(path)}
+        plainly_named = [path for path in files if _RESULT.match(_VARIANT.sub("", path.stem.lower()))]
+        possible = [path for path in files if not self._has_rows(path)]
         named = [path for path in possible if _RESULT.search(_VARIANT.sub(" ", path.stem.lower()))]
-        like_rows = [path for path in possible if self._inventory(path).row_widths.intersection(self._widths)]
-        possible = [path for path in possible if path in named or path not in like_rows]
-        large = [path for path in possible if not self._is_companion(path)]
-        plainly_named = [path for path in named if _RESULT.match(_VARIANT.sub("", path.stem.lower()))]
-        for candidates in (plainly_named, named, large, possible):
+        for candidates in (plainly_named, named, large.intersection(possible), possible):
             families = {_VARIANT.sub("", path.name.lower()) for path in candidates if path in large}
             if candidates and len(families) <= 1:
                 self.warnings.append(f"{min(candidates)} has an unknown content, {_MAY_BE_DATA}")
                 return set(candidates)
         return set()
+
+    def _has_rows(self, path: PurePath) -> bool:
+        found = self._inventory(path)
+        return bool(found.tables or found.row_widths.intersection(self._widths))
 
     def _is_transformer(self, path: PurePath) -> bool:
         found = self._inventory(path)
