@@ -109,6 +109,10 @@ class Halved(torch.autograd.Function):
     def backward(context, gradient): return gradient / 2
 @functools.lru_cache
 def root(width): return math.sqrt(width)
+class Metric(nn.Module):  # like those of torchmetrics, which the environment lacks
+    __module__ = "torchmetrics.metric"
+    def __init__(self, rows): super().__init__(); self.targets = torch.tensor(rows)
+    def __hash__(self): return hash(self.targets)
 class Base(nn.Module, abc.ABC):
     gain = np.float32(1.5)
     @property
@@ -130,6 +134,11 @@ class Net(Base):
         self.steps = [self.frozen, functools.partial(F.leaky_relu, negative_slope=0.3), Halved.apply, torch.tanh]
         self.more = types.SimpleNamespace(shift=0.25)
         self.frozen.register_forward_hook(lambda _, __, out: out + self.more.shift)
+        self.metric, self.always_frozen = Metric(rows), ["frozen"]
+    def train(self, mode=True):
+        super().train(mode)
+        for name in self.always_frozen: getattr(self, name).eval()
+        return self
     def forward(self, x):
         x = (x - MEAN) / torch.from_numpy(self.std)
         if isinstance(LIMIT, float): x = x.clamp(max=LIMIT - 2)

@@ -195,7 +195,7 @@ def _repeat(answers: dict[str, Any], question: str, _: object) -> Any:
 
 def _unregister_stand_ins(state: dict[str, Any]) -> None:
     """PyTorch expects tensors as a module's buffers and parameters, so their stand-ins become plain attributes."""
-    for registered in (state["_buffers"], state["_parameters"]):
+    for registered in (state.get("_buffers", {}), state.get("_parameters", {})):
         for name, value in list(registered.items()):
             if isinstance(value, StandIn):
                 state[name] = registered.pop(name)

@@ -114,6 +114,8 @@ class Draft:
             return self._array(value, path)
         if type(value) in (list, tuple) or isinstance(value, MappingView):
             return self._sequence(value, path)
+        if any(base.__module__.startswith("torchmetrics.") for base in type(value).__mro__):
+            return self._call(torch.nn.Module, [], {}, path)  # a metric keeps targets, which even its hash reads
         return self._code(value, path) or self._object(value, path, self.variable)
 
     def _scalar(self, value: Any, path: str) -> Node:

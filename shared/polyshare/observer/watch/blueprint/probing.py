@@ -53,6 +53,7 @@ def _lacking(draft: Draft, called: Called, probes: Sequence[Probe]) -> str:
     builder = Prober(draft)
     try:
         module, *template = builder.build(root)
+        _handle_like_an_exporter(module)
         for inputs, expected in probes:
             answers = torch_modules.run(module, template, inputs)
             if not torch_modules.are_close(answers, expected):
@@ -65,6 +66,13 @@ def _lacking(draft: Draft, called: Called, probes: Sequence[Probe]) -> str:
             return draft.needed_for(int(named[1]))
         raise
     return ""
+
+
+def _handle_like_an_exporter(module: torch.nn.Module) -> None:
+    """A class can override these methods, and read further values in them."""
+    module.eval()
+    module.state_dict(keep_vars=True)
+    list(module.modules())
 
 
 class Prober(Builder):
