@@ -17,7 +17,7 @@ def mounted(folder: Path, mebibytes: int) -> Iterator[Path]:
     """Mount an empty disk on a new folder, or skip the test."""
     folder.mkdir(parents=True)
     mount = ["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m,mode=700", "none", str(folder)]
-    if subprocess.run(mount, capture_output=True, check=False, timeout=30).returncode:
+    if not shutil.which("mount") or subprocess.run(mount, capture_output=True, check=False, timeout=30).returncode:
         pytest.skip("a small disk can't be mounted here: that takes root")
     try:
         yield folder
