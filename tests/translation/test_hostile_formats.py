@@ -76,7 +76,7 @@ def test_a_hostile_xgboost_file_is_reported(kind, message, good, tmp_path) -> No
     elif kind == "feature beyond the end":
         data = changed(data, lambda tree: tree["split_indices"].__setitem__(0, 2**30))
     else:
-        data = b'{"learner":' + b"[" * 200_000
+        data = b'{"learner":{"attributes":' + b"[" * 200_000
     assert re.search(message, refusal(tmp_path, "model.json", data))
 
 
@@ -99,7 +99,7 @@ def test_a_hostile_ubjson_file_is_reported(kind, message, good, tmp_path) -> Non
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
-        ("cut short", r"LightGBM can't read model\.txt"),
+        ("cut short", r"LightGBM can't read model\.txt: the file is cut short"),
         ("noise", r"LightGBM can't read model\.txt"),
         ("cycle", "trees are damaged"),
         ("child beyond the end", "trees are damaged"),

@@ -33,9 +33,12 @@ _LINKS = {
 }  # fmt: skip
 _CATEGORICAL, _DEFAULT_LEFT = 1, 2  # bits of decision_type; the two bits above them have the kind of missing values
 _NO_MISSING, _ZERO, _NAN = 0, 1, 2
+_AFTER_THE_TREES = re.compile(rb"\nend of trees|\nfeature importances:")  # early versions write only the second
 
 
 def read(path: Path) -> lightgbm.Booster:
+    if not _AFTER_THE_TREES.search(path.read_bytes()):  # LightGBM would crash, or read fewer trees
+        raise ValueError("the file is cut short")
     return lightgbm.Booster(model_file=str(path))
 
 
