@@ -26,6 +26,7 @@ pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user"),
 ]
 UID = 65534
+PROGRAM = "import os; open(os.environ['SM_MODEL_DIR'] + '/who', 'w').write('somebody')"
 FIX = "user.max_user_namespaces=15000|apparmor_parser"
 REFUSE = (sys.executable, str(SUPPORT / "without_namespaces.py"))
 AS_USER = ("setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups", "env")
@@ -48,7 +49,7 @@ def user() -> Iterator[Machine]:
     home = Path(tempfile.mkdtemp(prefix="polyshare-user-"))
     (home / "python").mkdir()
     (home / "code").mkdir()
-    (home / "code" / "train.py").write_text("open('/opt/ml/model/who', 'w').write('somebody')")
+    (home / "code" / "train.py").write_text(PROGRAM)
     (home / "data.csv").write_text("1,2,3\n")
     for path in (home, *home.rglob("*")):
         os.chown(path, UID, UID)
