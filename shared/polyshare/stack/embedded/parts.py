@@ -7,7 +7,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -28,7 +27,7 @@ from polyshare.ledger.rpc import Rpc
 from polyshare.operations.recovery.outdated import OutdatedDatabase, check_database
 from polyshare.sandbox.choose import TRUST_ALL
 from polyshare.settings import Settings
-from polyshare.stack import listening
+from polyshare.stack import listening, start_part
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.issuer import issuer_url
@@ -317,7 +316,7 @@ class Stack:
 
     def _initialise(self, servers: list[Service]) -> None:
         """Start the servers, and create buckets and contracts. The trust root is written last, and marks the end."""
-        command = [sys.executable, "-m", "polyshare.stack.embedded.deploy", str(self.layout.data)]
+        command = [*start_part.COMMAND, "polyshare.stack.embedded.deploy", str(self.layout.data)]
         pipe = subprocess.PIPE
         with subprocess.Popen(command, env=_environ(), stdin=pipe, stdout=pipe, stderr=pipe, text=True) as deploying:
             try:
@@ -334,7 +333,7 @@ class Stack:
         write_json(self.layout.trust_root, json.loads(trust_root))
 
     def _functions(self) -> Service:
-        command = [sys.executable, "-m", "uvicorn", "--factory", "polyshare.stack.embedded.app:create"]
+        command = [*start_part.COMMAND, "uvicorn", "--factory", "polyshare.stack.embedded.app:create"]
         command += ["--host", listening.HOST, "--port", str(self.functions_port), "--log-level", "warning"]
         command += ["--http", "polyshare.web.connection:LimitedProtocol"]
         command += ["--no-access-log", "--no-server-header", "--no-proxy-headers", "--timeout-graceful-shutdown", "10"]
@@ -348,7 +347,7 @@ class Stack:
         )
 
     def _runner(self) -> Service:
-        command = [sys.executable, "-m", "polyshare.jobs.local", "--spool", str(self.layout.runner)]
+        command = [*start_part.COMMAND, "polyshare.jobs.local", "--spool", str(self.layout.runner)]
         command += ["--cache", str(self.layout.environments)]
         environ = _environ() | {TRUST_ALL: os.environ.get(TRUST_ALL, "")}
         return Service(

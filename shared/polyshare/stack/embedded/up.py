@@ -18,7 +18,7 @@ from sqlalchemy.exc import DBAPIError
 
 from polyshare.client.profile import profile_path, save_profile
 from polyshare.errors import PolyshareError, Unavailable, printable
-from polyshare.stack import listening
+from polyshare.stack import listening, start_part
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
 from polyshare.stack.embedded.profile import make_profile, save_as_current
@@ -87,7 +87,7 @@ def up_detached(layout: Layout, port: int | None, address: SiteAddress | None = 
     error_reader, error_writer = os.pipe()
     with log.open("ab") as output:
         process = subprocess.Popen(
-            [sys.executable, "-m", "polyshare.stack.embedded.up", str(layout.data), str(port or 0), str(error_writer)]
+            [*start_part.COMMAND, "polyshare.stack.embedded.up", str(layout.data), str(port or 0), str(error_writer)]
             + ([address.host, str(address.port), address.certificate] if address else []),
             stdin=subprocess.DEVNULL,
             stdout=output,
