@@ -129,7 +129,9 @@ def is_installed(reference: str, cache: Path) -> bool:
 def keep_sources(cache: Path) -> None:
     """Keep the files of this release's environments in the cache, where later releases find them."""
     for name in names():
-        sources.find(cache, pin(f"uv:{name}"))
+        reference = pin(f"uv:{name}")
+        if not sources.folder_of(cache, reference).exists():  # each use checks an existing one
+            sources.find(cache, reference)
 
 
 def machine_class(threads: int, cores: int | None = None, *, with_gpus: bool = False) -> dict[str, str]:

@@ -10,7 +10,7 @@ import json
 import lzma
 import re
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
@@ -71,12 +71,11 @@ def keep(cache: Path, reference: str, files: Files) -> Path:
     return kept
 
 
-def kept_in(cache: Path) -> Iterator[tuple[str, Files]]:
-    """The environments whose files the cache has."""
-    for lock in sorted((cache / FOLDER).glob(f"[!.]*/{LOCK}")):
-        with suppress(OSError, ValueError):
-            files = read(lock.parent)
-            yield f"uv:{lock.parent.name.rpartition('-')[0]}@sha256:{_digest(files)}", files
+def has_unreleased(cache: Path) -> bool:
+    """Whether the cache has the files of an environment that no release contains."""
+    releases = json.loads(RELEASED.read_bytes()).values()
+    released = {folder_of(cache, reference) for references in releases for reference in references}
+    return not released.issuperset((cache / FOLDER).glob("[!.]*"))
 
 
 def check(reference: str, files: Files) -> None:

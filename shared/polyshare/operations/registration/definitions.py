@@ -36,15 +36,22 @@ def keep_from(ports: Ports, cache: Path) -> None:
     """Store the definitions that only a runner's cache has, if a record names them."""
     from polyshare.sandbox import sources
 
-    unknown = {
-        reference: files
-        for reference, files in sources.kept_in(cache)
-        if not sources.releases_with(reference) and not _shipped(reference)
-    }
-    for reference, files in unknown.items():
-        if not _is_stored(ports, reference) and _is_named(ports, reference):
-            _store(ports, reference, files)
+    if not sources.has_unreleased(cache):  # saves a search of all records
+        return
+    for reference in named(ports):
+        if _is_stored(ports, reference) or sources.releases_with(reference) or _shipped(reference):
+            continue
+        if folder := sources.find(cache, reference):
+            _store(ports, reference, sources.read(folder))
             ports.store().flush(Bucket.JOURNAL)
+
+
+def named(ports: Ports) -> list[str]:
+    """The pinned `uv:` environments that any record names."""
+    references = [assets.c.request[field].as_string() for field in _FIELDS]
+    query = sa.union(*(sa.select(reference).where(reference.like("uv:%@sha256:%")) for reference in references))
+    with ports.catalogue.reading() as connection:
+        return list(connection.scalars(query))
 
 
 def definitions(ports: Ports, caller: Caller, reference: str) -> Definitions:
@@ -59,12 +66,6 @@ def _named_by(asset: Asset) -> list[str]:
     request: Mapping[str, object] = asset.job_request or {}
     references = (str(request.get(field)) for field in _FIELDS)
     return [reference for reference in references if reference.startswith("uv:")]
-
-
-def _is_named(ports: Ports, reference: str) -> bool:
-    names_it = sa.or_(*(assets.c.request[field].as_string() == reference for field in _FIELDS))
-    with ports.catalogue.reading() as connection:
-        return connection.execute(sa.select(assets.c.id).where(names_it).limit(1)).first() is not None
 
 
 def _shipped(reference: str) -> Mapping[str, str] | None:

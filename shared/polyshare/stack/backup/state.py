@@ -11,6 +11,8 @@ import httpx
 
 from polyshare.context import Ports
 from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.operations.registration import definitions
+from polyshare.sandbox import sources
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout
@@ -27,8 +29,9 @@ def copy_state(ports: Ports, source: Layout, target: Layout) -> None:
     for name in ("secrets", "caddy"):  # without its certificates, Caddy makes an authority that no client trusts
         if (source.data / name).exists():
             shutil.copytree(source.data / name, target.data / name, dirs_exist_ok=True)
-    if (sources := source.environments / "sources").exists():  # which unfinished jobs and old models name
-        shutil.copytree(sources, target.data / "environments" / "sources")
+    for reference in definitions.named(ports):
+        if (kept := sources.folder_of(source.environments, reference)).exists():
+            shutil.copytree(kept, sources.folder_of(target.data / "environments", reference))
     for name in FILES:
         shutil.copy2(source.data / name, target.data / name)
     write_format(target, format_of(source) or FORMAT)
