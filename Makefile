@@ -58,6 +58,9 @@ test-slow: setup-dev  ## the tests that need servers, sandboxes or environments 
 test-newest-python: .make/newest-python/ready  ## the demo on the newest Python that pyproject.toml claims
 	VENV=$(CURDIR)/$(<D)/venv examples/demo.sh examples/quickstart.sh
 
+test-demo-without-namespaces: .make/dev  ## the demo as in a default container, which refuses namespaces
+	tools/without_namespaces.py $(WITH_PIP_SETTINGS) examples/demo.sh examples/quickstart.sh
+
 # On a fresh clone, each worker of `make test` would compile the same modules at the same time.
 compile-tests: .make/dev
 	$(BIN)/pytest --collect-only >/dev/null || true  # the tests report the errors
@@ -328,6 +331,6 @@ KEYCLOAK_SHA256 := fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c
 	@touch $@
 
 -include contracts/contracts.mk
-.PHONY: help setup setup-dev setup-cluster demo demo-cluster demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
+.PHONY: test-demo-without-namespaces help setup setup-dev setup-cluster demo demo-cluster demo-polyglot lint docs coverage bench generate onnxruntime images lock lock-environment test test-slow \
   test-newest-python compile-tests test-exhaustive test-translation test-tables test-terraform test-simulation test-guarantees test-faults test-qbft test-witness test-keycloak test-podman \
   test-inboxes test-arm64 test-windows test-windows-quick test-cluster test-platform test-upgrade test-images test-release

@@ -100,13 +100,9 @@ def stack(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mach
     """A running stack, shared by all tests that do not stop it.
 
     Its erasures don't settle: their purge would stop the store during another test, 20 minutes later. Failed sign-ins
-    are not limited, because generated requests have many. It sweeps less often, because it is idle most of the time.
+    are not limited, because generated requests have many.
     """
-    settings = {
-        "POLYSHARE_HUNG_SECONDS": "86400",
-        "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0",
-        "POLYSHARE_SWEEP_SECONDS": "6",
-    }
+    settings = {"POLYSHARE_HUNG_SECONDS": "86400", "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0"}
     with Machine(tmp_path_factory.mktemp("stack"), **settings).running() as machine:
         yield machine
 

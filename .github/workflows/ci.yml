@@ -17,7 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         make: # together, all that .ci/run runs without arguments
-          - lint docs test test-contracts-quick
+          - lint docs test test-contracts-quick test-demo-without-namespaces
           - test-terraform test-newest-python test-windows-quick
           - test-slow TESTS=tests/translation
           - test-slow TESTS=tests/releases
@@ -30,8 +30,6 @@ jobs:
           fetch-depth: ${{ contains(matrix.make, 'test-slow') && '0' || '1' }}
       - uses: ./.github/actions/runner
       - run: .ci/run ${{ matrix.make }}
-      - if: startsWith(matrix.make, 'lint')
-        run: tools/without_namespaces.py make demo
   client:
     runs-on: ${{ matrix.system }}
     timeout-minutes: 30

@@ -16,6 +16,7 @@ import numpy as np
 import pytest
 
 from polyshare.errors import PolyshareError
+from polyshare.sandbox import sources
 from polyshare.stack.formats import FORMAT
 from polyshare.stack.layout import read_json
 from tests.releases.pages import check_pages
@@ -61,7 +62,7 @@ def registry(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
             wait_until(lambda: old.json("status", "local/queued")["state"] == "queued")
             before = describe(old)
             if database == "sqlite":
-                old.polyshare("backup", "backup")
+                old.polyshare("backup", "backup", environ={"POLYSHARE_ENVIRONMENTS": str(own_cache(old))})
             supervisor = old.supervisor()
             assert supervisor is not None
             supervisor.terminate()
@@ -95,6 +96,14 @@ def fill(old: Machine, commit: str) -> None:
     old.polyshare("login", "--user", "pat", "--organisation", "partner", "--save", "partner.json")
     old.polyshare("audit-ledger")
     (old.home / "trust.json").write_text(json.dumps(old.json("trust", "show")))
+
+
+def own_cache(old: Machine) -> Path:
+    """A cache with only the queued job's environment. A release backs up all of them, and the tests have a hundred."""
+    cache = old.home / "own-cache"
+    reference = read_json(old.home / "fetched/forest/polyshare.json")["request"]["request"]["environment"]
+    shutil.copytree(sources.folder_of(CACHE, reference), sources.folder_of(cache, reference))
+    return cache
 
 
 def describe(machine: Machine) -> Any:

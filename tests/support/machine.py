@@ -50,6 +50,7 @@ class Machine:
             "POLYSHARE_DATA": str(self.layout.data),
             "POLYSHARE_ENVIRONMENTS": str(CACHE),
             "POLYSHARE_WEBHOOK_DESTINATIONS": "none",  # generated requests must reach no other machine
+            "POLYSHARE_SWEEP_SECONDS": "6",  # the stacks of all workers are idle most of the time
             **environ,
         }
 
