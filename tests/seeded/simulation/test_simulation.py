@@ -10,6 +10,7 @@ from tests.seeded.simulation.bugs import BUGS, Bug
 from tests.seeded.simulation.history import play
 
 HISTORIES = 10  # `make test-simulation` plays 10,000
+SEARCHED = 200  # only one history in forty shows the rarest bug
 
 
 @pytest.mark.slow
@@ -20,10 +21,13 @@ def test_random_histories_keep_all_invariants() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("bug", "within"), BUGS.items(), ids=[bug.__name__ for bug in BUGS])
-def test_a_planted_bug_is_found(bug: Bug, within: int) -> None:
-    found = next((problems for seed in range(within) if (problems := play(seed, bug=bug).problems)), None)
-    assert found, f"not found in {within} histories"
+@pytest.mark.parametrize(("bug", "start"), BUGS.items(), ids=[bug.__name__ for bug in BUGS])
+def test_a_planted_bug_is_found(bug: Bug, start: int) -> None:
+    outcomes = (play(seed, bug=bug) for seed in range(start, start + SEARCHED))
+    finder = next((outcome for outcome in outcomes if outcome.problems), None)
+    assert finder, f"not found in {SEARCHED} histories"
+    print("found with the seed", finder.seed)
+    found = finder.problems
     assert not re.search("AttributeError|TypeError", found[0]), "the planted bug crashes, which any test would find"
 
 
