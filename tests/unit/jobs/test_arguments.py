@@ -51,6 +51,25 @@ def test_unused_parameters_are_named(tmp_path: Path, more: str, unused: list[str
     assert choose([tmp_path], tmp_path / "train.py", {"epoch": 5}) == ([], unused)
 
 
+@pytest.mark.parametrize("value", [True, False])
+@pytest.mark.parametrize(
+    "declaration",
+    [
+        "'--shuffle', action='store_true'",
+        "'--shuffle', action='store_false'",
+        "'--no-shuffle', dest='shuffle', action='store_false'",
+        "'--shuffle', action='store_const', const=False, default=True",
+        "'--shuffle', action='store_true', default=True",
+    ],
+)
+def test_switch_gets_the_recorded_value_or_is_named(tmp_path, declaration, value):
+    (tmp_path / "train.py").write_text(script := f"{PARSER}p.add_argument({declaration})")
+    arguments, unused = choose([tmp_path], tmp_path / "train.py", {"shuffle": value}, revision=4)
+    exec(script, variables := {})
+    is_stuck = declaration.endswith("'store_true', default=True") and not value
+    assert (variables["p"].parse_args(arguments).shuffle == value, bool(unused)) == (not is_stuck, is_stuck)
+
+
 HYDRA = "import hydra\n@hydra.main()\ndef train(settings): pass"
 
 

@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 import zipfile
 
 import pytest
@@ -143,6 +144,22 @@ def test_each_process_draws_its_own_numbers_and_repeats_them(tmp_path):
     first = numbers()
     assert len(set(first)) == 7
     assert numbers() == first
+
+
+@pytest.mark.parametrize(("revision", "different"), [(3, 1), (4, 2)])
+def test_children_that_load_numpy_draw_their_own_numbers(tmp_path, revision, different):
+    program = f"""import multiprocessing, sys
+sys.path.append({sysconfig.get_path("purelib")!r})
+def draw(): import numpy; print(numpy.random.rand(), flush=True)
+for _ in range(2): child = multiprocessing.get_context('fork').Process(target=draw); child.start(); child.join()
+"""
+    assert len(set(start(tmp_path, program, revision=revision).communicate(timeout=60)[0].split())) == different
+
+
+def test_closed_pipe_ends_a_shells_loop():
+    loop = "while :; do echo y; done 2>&- | head -1"
+    code = f"from polyshare.jobs.launcher import child; child.run(['/bin/sh', '-c', {loop!r}])"
+    assert subprocess.check_output(["timeout", "-s", "KILL", "30", sys.executable, "-c", code]) == b"y\n"
 
 
 def test_files_are_listed_in_one_order_on_any_disk(tmp_path):

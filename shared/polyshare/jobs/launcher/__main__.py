@@ -37,7 +37,7 @@ def main(mode: str, *command: str) -> None:
 
 def _train(plan: Plan, installed: Path, started: float) -> None:
     line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
-    _make_repeatable(installed)
+    _make_repeatable(installed, plan.revision)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
     working_folder = WorkingFolder(Path.cwd(), Path(os.environ["SM_INPUT_DIR"], "data"), plan.revision)
     with _starting(line[0]):
@@ -57,11 +57,13 @@ def _train(plan: Plan, installed: Path, started: float) -> None:
         notices.warn(f"the other files of the working folder can't be kept: {error.strerror}")
 
 
-def _make_repeatable(installed: Path) -> None:
+def _make_repeatable(installed: Path, revision: int) -> None:
     claims = installed.with_name(".polyshare-seeds")
     claims.mkdir()
     shutil.copyfile(repeatable.__file__, installed / "_polyshare_repeatable.py")
-    install.at_startup(installed, f"import _polyshare_repeatable\n_polyshare_repeatable.install({str(claims)!r})\n")
+    install.at_startup(
+        installed, f"import _polyshare_repeatable\n_polyshare_repeatable.install({str(claims)!r}, {revision})\n"
+    )
 
 
 @contextmanager

@@ -17,6 +17,7 @@ from . import hydra_overrides
 
 WARNING = ".polyshare-warning"  # a file in the output folder
 _OFF = ("", "0", "false", "no", "off")  # values that turn a switch off
+_TRUTH = {"True": True, "False": False, "'store_true'": True, "'store_false'": False}
 _READS_PARAMETERS = re.compile(r"SM_HP|SM_USER_ARGS|hyperparameters\.json")
 _FLAG = re.compile(r"--(\w[\w-]*)?")
 _READS_PAIRS = re.compile(r"iter\(sys.argv|argv\[1::2")
@@ -59,6 +60,11 @@ def choose(
     undeclared = {}
     for name, value in sorted(parameters.items()):
         option = script.options.get(name) or script.options.get(name.replace("-", "_"))
+        if revision >= 4 and value is not None and (switches := script.switches_of(name)):
+            option = next((one for one in switches if one.stores == _is_on(value)), None)
+            if option is None and all(one.default == _is_on(value) for one in switches):
+                continue
+            value = value if option is None else True
         if option is None:
             undeclared[name] = value
         elif option.defaults_to_variable(name):
@@ -85,6 +91,23 @@ class _Option:
     call: str  # such as parser.add_argument
     keywords: Mapping[str, str]  # as source text
 
+    @property
+    def variable(self) -> str:
+        return self.keywords.get("dest", self.flag.lstrip("-")).strip("'").replace("-", "_")
+
+    @property
+    def stores(self) -> bool | None:
+        """The value that a switch gives its variable; None for other options."""
+        if "is_flag" in self.keywords and "/" not in self.flag:  # of click, whose flag negates its default
+            return _TRUTH.get(self.keywords.get("flag_value", ""), self.keywords.get("default") != "True")
+        action = self.keywords.get("action", "")
+        return _TRUTH.get(self.keywords.get("const", "") if action == "'store_const'" else action)
+
+    @property
+    def default(self) -> bool:
+        """The value of a switch's variable without the flag."""
+        return _TRUTH.get(self.keywords.get("default", ""), not self.stores)
+
     def defaults_to_variable(self, parameter: str) -> bool:
         """Whether the script already takes the option's default from the parameter's environment variable."""
         return f"'SM_HP_{parameter.upper()}'" in self.keywords.get("default", "")
@@ -94,7 +117,7 @@ class _Option:
         if value is None and self.keywords.get("default", "None") == "None":
             return []
         flag, text = self.flag.partition("/")[0], _text(value)
-        switch = self._switch_words(is_on=text.lower() not in _OFF)
+        switch = self._switch_words(is_on=_is_on(value))
         if switch is not None:
             return switch
         if self.keywords.get("nargs", "'?'") != "'?'":
@@ -168,6 +191,11 @@ class _Script:
                 names.add(f"{node.asname}.main")
         return bool(names & self._called)
 
+    def switches_of(self, variable: str) -> list[_Option]:
+        """The switches that set a variable, such as --shuffle and --no-shuffle."""
+        switches = [option for option in self.options.values() if option.stores is not None]
+        return [option for option in switches if option.variable == variable.replace("-", "_")]
+
     def is_global(self, option: _Option) -> bool:
         """Whether an option belongs to a parser with subcommands, so that it must precede the command."""
         return option.call.replace(".add_argument", ".add_subparsers") in self._called
@@ -236,6 +264,10 @@ class _Script:
         self.options.setdefault(word.replace("-", "_"), option)
         if "dest" in option.keywords and "action" not in option.keywords:
             self.options.setdefault(option.keywords["dest"].strip("'"), option)
+
+
+def _is_on(value: object) -> bool:
+    return _text(value).lower() not in _OFF
 
 
 def _takes_train(positional: str, keywords: Mapping[str, str]) -> bool:

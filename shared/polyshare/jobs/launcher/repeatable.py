@@ -24,13 +24,15 @@ _listdir = os.listdir
 _scandir = os.scandir
 
 
-def install(claims: str) -> None:
+def install(claims: str, revision: int) -> None:
     """`claims` is a folder that all processes of the training share."""
     _fix_order_of_files()
     generators = _Generators(_own_seed(int(os.environ.get(SEED, "0")), claims))
     seeders = {"numpy.random": generators.seed_numpy, "torch": generators.seed_torch, "tensorflow": generators.seed_tf}
     sys.meta_path.insert(0, _Finder(seeders))
     os.register_at_fork(before=generators.before_fork, after_in_child=generators.after_fork)
+    if revision >= 4:
+        os.register_at_fork(after_in_child=generators.take_seed_of_child)
 
 
 def _own_seed(seed: int, claims: str) -> int:
@@ -81,6 +83,10 @@ class _Generators:
         """Python has just seeded `random` from the system, so that each child draws other numbers."""
         self._entropy.seed(f"entropy {self._for_child}")
         random.seed(self._for_child)
+
+    def take_seed_of_child(self) -> None:
+        """In plain Python, a library that each child loads for itself gets another seed in each."""
+        self._seed = self._for_child % _SEEDS
 
 
 class _Finder:

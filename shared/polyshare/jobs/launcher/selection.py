@@ -19,6 +19,7 @@ from pathlib import Path, PurePath
 from polyshare.model_files import content
 from polyshare.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.model_files.inventory import Inventory, inventory
+from polyshare.model_files.thresholds import THRESHOLD
 
 from .file_kinds import Kind
 
@@ -83,7 +84,10 @@ class Selection:
         transformers = {path for path in self._kinds if self._is_transformer(path)}
         if not models and not transformers:
             return set()
-        beside = {path for path, kind in self._kinds.items() if kind in companions and self._is_companion(path)}
+        named = [
+            path for path, kind in self._kinds.items() if kind in companions or THRESHOLD.search(path.name.lower())
+        ]
+        beside = set(filter(self._is_companion, named))
         return models | parts | transformers | beside | self._external_weights(models)
 
     def _read(self, path: PurePath) -> Inventory:

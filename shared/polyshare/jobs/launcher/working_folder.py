@@ -45,7 +45,7 @@ class WorkingFolder:
 
     def keep_model(self, model: Path, uses: Uses) -> None:
         """Move the program's model to the folder `model`, unless that folder may have one. Raises OSError."""
-        written = self._written()
+        written = {path: status for path, status in self._written().items() if not _is_example(path)}
         if not written:
             return
         present = [kind_of(model, path) for path, _ in _files(model)]
@@ -65,7 +65,8 @@ class WorkingFolder:
 
     def rest(self) -> list[str]:
         """The files that the program has written, apart from the model and from copies of its inputs."""
-        return [path.as_posix() for path, status in self._written().items() if not self._is_copy(path, status)]
+        written = self._written().items()
+        return [path.as_posix() for path, status in written if _is_example(path) or not self._is_copy(path, status)]
 
     def _written(self) -> dict[PurePath, os.stat_result]:
         return {path: status for path, status in _files(self._folder) if self._before.get(path) != _version(status)}
@@ -124,6 +125,10 @@ class _Inputs:
         if size not in self._hashed:
             self._hashed[size] = set(map(_digest, self._by_size[size]))
         return self._hashed[size]
+
+
+def _is_example(path: PurePath) -> bool:
+    return path.parts[0].startswith("polyshare-examples")  # as domain.channels.EXAMPLES
 
 
 def _digest(path: Path) -> bytes:
